@@ -114,9 +114,9 @@ export function nextMembership(
   if (configuration.joint) return null;
   const current = configuration.members.filter((member) => !isUnclaimed(member));
   const next = current.map(({ id }) => id);
-  const wanted = current.filter(({ votes }) => votes).map(({ id }) => id);
-  const added = wanted.find((id) => !voters.includes(id));
-  const nextVoters = wanted.filter((id) => voters.includes(id) || id === added);
+  const targetVoters = current.filter(({ votes }) => votes).map(({ id }) => id);
+  const newVoter = targetVoters.find((id) => !voters.includes(id));
+  const nextVoters = targetVoters.filter((id) => voters.includes(id) || id === newVoter);
   if (String(next) === String(members) && String(nextVoters) === String(voters)) return null;
   return { epoch: epoch + 1, first, members: next, voters: nextVoters, before: voters };
 }

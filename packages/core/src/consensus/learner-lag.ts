@@ -4,8 +4,8 @@ import type { Entry } from './replica.ts';
  * Maximum lag at which a learner may be promoted. One message carries this much, so commits wait at most one round trip
  * for the new voter.
  */
-const LAG_ENTRIES_MAX = 1024;
-const LAG_BYTES_MAX = 1024 * 1024;
+const MAX_LAG_ENTRIES = 1024;
+const MAX_LAG_BYTES = 1024 * 1024;
 
 /** The entries that a leader has in memory. */
 export interface LeaderLog {
@@ -20,5 +20,5 @@ export interface LeaderLog {
 /** Whether a learner that has confirmed all entries up to `matchIndex` needs no snapshot, and at most one message to reach `commitIndex`. */
 export function isWithinOneMessage(matchIndex: number, commitIndex: number, log: LeaderLog): boolean {
   if (matchIndex === 0 || matchIndex + 1 < log.firstIndex) return false;
-  return matchIndex + log.slice(matchIndex + 1, LAG_ENTRIES_MAX, LAG_BYTES_MAX).length >= commitIndex;
+  return matchIndex + log.slice(matchIndex + 1, MAX_LAG_ENTRIES, MAX_LAG_BYTES).length >= commitIndex;
 }

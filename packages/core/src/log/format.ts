@@ -68,18 +68,18 @@ export function checkSegmentHeader(bytes: Uint8Array, segment: number): 'good' |
   return view.getUint32(8, true) === segment ? 'good' : 'bad';
 }
 
-/** `memory` is the buffer to encode into, or null to allocate one. */
+/** `buffer` is the buffer to encode into, or null to allocate one. */
 export function encodeBatch(
   header: BatchHeader,
   writePayload: (writer: ByteWriter) => void,
-  memory: ByteWriter | null = null,
+  buffer: ByteWriter | null = null,
 ): Uint8Array {
   const write = (writer: ByteWriter): void => {
     writer.raw(HEADER_PLACEHOLDER);
     writePayload(writer);
   };
-  if (memory !== null) write(memory);
-  const bytes = memory?.take() ?? encodeShortLived(write);
+  if (buffer !== null) write(buffer);
+  const bytes = buffer?.take() ?? encodeShortLived(write);
   assert(header.offset + bytes.length <= MAX_SEGMENT_BYTES, 'a batch must fit its segment');
   const view = new DataView(bytes.buffer, bytes.byteOffset);
   view.setUint32(0, BATCH_MAGIC, true);
@@ -125,15 +125,15 @@ export function readBatch(bytes: Uint8Array, segment: number, offset: number, ru
 }
 
 /**
- * Searches for proof that the damaged offset `bad` had been synced: a later batch whose `synced` position is beyond it.
+ * Searches for proof that the damaged `damagedOffset` had been synced: a later batch whose `synced` position is beyond it.
  * Returns that batch's offset, or null. Lengths after the damage cannot be trusted, so the search tries every byte.
  */
-export function findDurabilityProof(bytes: Uint8Array, segment: number, bad: number): number | null {
+export function findDurabilityProof(bytes: Uint8Array, segment: number, damagedOffset: number): number | null {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-  for (let offset = bad + 1; offset + BATCH_HEADER_BYTES <= bytes.length; offset++) {
+  for (let offset = damagedOffset + 1; offset + BATCH_HEADER_BYTES <= bytes.length; offset++) {
     if (view.getUint32(offset, true) !== BATCH_MAGIC) continue;
     const batch = readBatch(bytes, segment, offset);
-    if (batch !== null && isBefore({ segment, offset: bad }, batch.synced)) return offset;
+    if (batch !== null && isBefore({ segment, offset: damagedOffset }, batch.synced)) return offset;
   }
   return null;
 }
@@ -142,12 +142,12 @@ function isBefore(a: Position, b: Position): boolean {
   return a.segment < b.segment || (a.segment === b.segment && a.offset < b.offset);
 }
 
-function setUint64(view: DataView, at: number, value: number): void {
+function setUint64(view: DataView, offset: number, value: number): void {
   assert(Number.isSafeInteger(value) && value >= 0, 'a header field must be a non-negative safe integer');
-  view.setUint32(at, value % 0x100000000, true);
-  view.setUint32(at + 4, Math.floor(value / 0x100000000), true);
+  view.setUint32(offset, value % 0x100000000, true);
+  view.setUint32(offset + 4, Math.floor(value / 0x100000000), true);
 }
 
-function getUint64(view: DataView, at: number): number {
-  return view.getUint32(at, true) + view.getUint32(at + 4, true) * 0x100000000;
+function getUint64(view: DataView, offset: number): number {
+  return view.getUint32(offset, true) + view.getUint32(offset + 4, true) * 0x100000000;
 }

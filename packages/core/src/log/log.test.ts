@@ -109,7 +109,7 @@ describe('a log', () => {
   });
 
   it('writes the same file when it reuses its batch buffer, even after an oversized batch', () => {
-    const [own, shared] = [false, true].map((reusesMemory) => {
+    const [withOwnBuffer, withReusedBuffer] = [false, true].map((reusesMemory) => {
       const machine = new Machine(new SimulatedDisk(), 64 * 1024 * 1024, reusesMemory);
       machine.open();
       [300, 20, 5_000_000, 70_000, 20].forEach((size, i) => {
@@ -117,8 +117,8 @@ describe('a log', () => {
       });
       return machine.disk.contents('log-1.wal');
     });
-    expect(own?.length).toBeGreaterThan(5_000_000);
-    expect(equalBytes(own ?? EMPTY_BYTES, shared ?? EMPTY_BYTES)).toBe(true);
+    expect(withOwnBuffer?.length).toBeGreaterThan(5_000_000);
+    expect(equalBytes(withOwnBuffer ?? EMPTY_BYTES, withReusedBuffer ?? EMPTY_BYTES)).toBe(true);
   });
 
   it('writes a batch with one append and one sync, and reports it as persisted only after the sync (L2)', () => {
@@ -291,7 +291,7 @@ describe('a crash (R20)', () => {
         const machine = new Machine(new SimulatedDisk(), 250);
         machine.open();
         let index = 0;
-        for (let left = steps; left > 0; left--) {
+        for (let remaining = steps; remaining > 0; remaining--) {
           if (!machine.log.busy) {
             index += 1;
             machine.log.write(
@@ -465,10 +465,10 @@ function runRandom(seed: number): void {
     disk.crash(random);
     // The next start must have the state after the persisted batches, or after the one that was being written.
     const after = new Machine(clone(disk)).open();
-    const found = formatState(after.term, after.entries);
+    const recoveredState = formatState(after.term, after.entries);
     const allowed = states.slice(persisted, pending + 1).map((state) => JSON.stringify(state));
-    expect(allowed, replay).toContain(found);
-    model = JSON.parse(found) as typeof model;
+    expect(allowed, replay).toContain(recoveredState);
+    model = JSON.parse(recoveredState) as typeof model;
   }
 }
 
@@ -495,7 +495,7 @@ function randomBatch(
 
 describe('a saved log', () => {
   it('continues with the same bytes when loaded after any step (L10)', () => {
-    for (let at = 0; at < 40; at++) {
+    for (let reloadStep = 0; reloadStep < 40; reloadStep++) {
       const queue: { token: number; operation: DiskOperation }[] = [];
       let token = 0;
       const submit = (operation: DiskOperation): number => {
@@ -509,7 +509,7 @@ describe('a saved log', () => {
       let mark = 0;
       for (let step = 0; step < 40; step++) {
         if (log.state === 'open' && !log.busy) log.write([entry(++mark)], mark);
-        if (step === at) {
+        if (step === reloadStep) {
           const writer = new ByteWriter();
           log.save(writer);
           const saved = writer.finish();

@@ -54,7 +54,7 @@ const READ_BYTES = 4 * 1024 * 1024;
  * Size of the reusable batch buffer. Most batches need less, and the operating system commits only the pages that are
  * written.
  */
-const MEMORY_BYTES = 4 * 1024 * 1024;
+const BATCH_BUFFER_BYTES = 4 * 1024 * 1024;
 const STATES = ['closed', 'opening', 'open', 'failed'] as const;
 /** The purpose of the operations that the main queue is running. */
 const PURPOSES = ['idle', 'list', 'size', 'read', 'repair', 'boot', 'write'] as const;
@@ -103,19 +103,19 @@ export class Log extends Archived {
   #durableSnapshotIndex = 0;
   #compactThrough = 0;
   /** The buffer that batches reuse, or null if each allocates its own. */
-  #memory: ByteWriter | null;
+  #batchBuffer: ByteWriter | null;
   readonly #rules: LogRules;
   #recovery: Recovery;
   #unreadSegments: number[] = [];
   #buffer: Uint8Array = new Uint8Array(0);
-  #filled = 0;
+  #bytesRead = 0;
 
   constructor(options: LogOptions) {
     super();
     this.#segmentBytes = options.segmentBytes ?? SEGMENT_BYTES;
     assert(this.#segmentBytes > 0 && this.#segmentBytes <= MAX_SEGMENT_BYTES / 2, 'segmentBytes out of range');
     this.#advice = options.advice ?? REPLACE_MEMBER;
-    this.#memory = options.reusesMemory === true ? new ByteWriter(MEMORY_BYTES) : null;
+    this.#batchBuffer = options.reusesMemory === true ? new ByteWriter(BATCH_BUFFER_BYTES) : null;
     this.#rules = options.rules ?? LOG_RULES;
     this.#recovery = new Recovery(this.#rules);
     this.#mainQueue = new DiskQueue(options.submit);
@@ -214,7 +214,7 @@ export class Log extends Archived {
     archivePart(field, this.#recovery);
     this.#unreadSegments = field(list(varint), this.#unreadSegments);
     this.#buffer = field(bytes, this.#buffer);
-    this.#filled = field(varint, this.#filled);
+    this.#bytesRead = field(varint, this.#bytesRead);
     const boot = field(varint, this.#recovered?.boot ?? 0);
     if (boot > 0) this.#recovered ??= this.#recovery.finish(boot);
   }
@@ -274,24 +274,24 @@ export class Log extends Archived {
     if (sizeBytes > MAX_SEGMENT_BYTES)
       return this.#fail(corruptLogError(number, MAX_SEGMENT_BYTES, 'is larger than any that Polder writes'));
     this.#buffer = new Uint8Array(sizeBytes);
-    this.#filled = 0;
+    this.#bytesRead = 0;
     this.#readMore(number);
   }
 
   #readMore(number: number): void {
-    const length = Math.min(READ_BYTES, this.#buffer.length - this.#filled);
+    const length = Math.min(READ_BYTES, this.#buffer.length - this.#bytesRead);
     if (length === 0) return this.#check(number);
-    this.#begin('read', [{ type: 'read', file: segmentName(number), offset: this.#filled, length }]);
+    this.#begin('read', [{ type: 'read', file: segmentName(number), offset: this.#bytesRead, length }]);
   }
 
   #onRead(bytes: Uint8Array): void {
     const number = defined(this.#unreadSegments[0], 'a segment is being read');
-    if (bytes.length === 0 || bytes.length > this.#buffer.length - this.#filled) {
-      const operation: DiskOperation = { type: 'read', file: segmentName(number), offset: this.#filled, length: 0 };
+    if (bytes.length === 0 || bytes.length > this.#buffer.length - this.#bytesRead) {
+      const operation: DiskOperation = { type: 'read', file: segmentName(number), offset: this.#bytesRead, length: 0 };
       return this.#fail(diskError(operation, 'EIO', 'the file changed its length while it was read'));
     }
-    this.#buffer.set(bytes, this.#filled);
-    this.#filled += bytes.length;
+    this.#buffer.set(bytes, this.#bytesRead);
+    this.#bytesRead += bytes.length;
     this.#readMore(number);
   }
 
@@ -389,9 +389,9 @@ export class Log extends Archived {
    * Returns the buffer for the next batch. If the previous batch made it grow, it is replaced to release the memory.
    */
   #reuseBuffer(): ByteWriter | null {
-    if (this.#memory !== null && this.#memory.capacity > MEMORY_BYTES) this.#memory = new ByteWriter(MEMORY_BYTES);
-    this.#memory?.rewind();
-    return this.#memory;
+    if (this.#batchBuffer !== null && this.#batchBuffer.capacity > BATCH_BUFFER_BYTES) this.#batchBuffer = new ByteWriter(BATCH_BUFFER_BYTES);
+    this.#batchBuffer?.rewind();
+    return this.#batchBuffer;
   }
 
   #newSegment(number: number, synced: Position): { segment: Segment; bytes: Uint8Array } {

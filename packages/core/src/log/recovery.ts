@@ -213,15 +213,15 @@ export class Recovery extends Archived {
   #addEntry(entry: Entry, batch: Batch): void {
     const first = this.#entries[0];
     if (first !== undefined) {
-      const keep = Math.max(0, entry.index - first.index);
-      if (keep > this.#entries.length) {
+      const keepCount = Math.max(0, entry.index - first.index);
+      if (keepCount > this.#entries.length) {
         throw corruptLogError(
           batch.segment,
           batch.offset,
           `holds entry ${entry.index}, but the one before it is missing`,
         );
       }
-      while (this.#entries.length > keep) this.#entries.pop();
+      while (this.#entries.length > keepCount) this.#entries.pop();
     }
     this.#entries.push(entry);
   }
@@ -251,11 +251,11 @@ export class Recovery extends Archived {
   }
 }
 
-export function corruptLogError(segment: number, offset: number, what: string): PolderError {
+export function corruptLogError(segment: number, offset: number, problem: string): PolderError {
   assert(segment > 0 && offset >= 0, 'a corrupt place must exist');
   return new PolderError(
     'CorruptLog',
-    `${segmentName(segment)} at byte ${offset} ${what}. The member does not start, because acknowledged writes could ` +
+    `${segmentName(segment)} at byte ${offset} ${problem}. The member does not start, because acknowledged writes could ` +
       'be lost.',
   );
 }

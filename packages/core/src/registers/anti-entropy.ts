@@ -292,7 +292,7 @@ export class AntiEntropy extends Archived {
   }
 
   /**
-   * Handles a peer's announcement of its data directory. `knows` is the directory id that the peer has for this member.
+   * Handles a peer's announcement of its data directory. `knownDirectory` is the directory id that the peer has for this member.
    */
   onJoin(
     from: number,
@@ -534,9 +534,9 @@ class Hints extends Archived {
     if (this.deadlineUs() > now.monotonicUs) return;
     this.#nextUs = now.monotonicUs + timing.retryUs;
     for (const [peer, hints] of this.#hints) {
-      let left = BATCH_VERSIONS;
+      let remaining = BATCH_VERSIONS;
       for (const hint of hints.values()) {
-        if (left-- === 0) break;
+        if (remaining-- === 0) break;
         this.#retransmit(peer, hint);
       }
     }

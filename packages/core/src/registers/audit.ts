@@ -53,16 +53,16 @@ export class Audit extends Archived {
     const current = this.#currentByTag();
     const subranges: RangeSum[] = [];
     for (const range of ranges.slice(0, FANOUT * FANOUT)) {
-      const own = checksumRange(current, range);
-      if (own.sum === range.sum && own.count === range.count) continue;
-      const inside = current.filter(({ tag }) => isInRange(tag, range));
-      if (inside.length <= MAX_LEAF_VERSIONS || range.count <= MAX_LEAF_VERSIONS)
-        this.#sendAll(from, range, inside, true);
-      else subranges.push(...splitRange(inside, range).map((part) => checksumRange(inside, part)));
+      const localSum = checksumRange(current, range);
+      if (localSum.sum === range.sum && localSum.count === range.count) continue;
+      const versionsInRange = current.filter(({ tag }) => isInRange(tag, range));
+      if (versionsInRange.length <= MAX_LEAF_VERSIONS || range.count <= MAX_LEAF_VERSIONS)
+        this.#sendAll(from, range, versionsInRange, true);
+      else subranges.push(...splitRange(versionsInRange, range).map((part) => checksumRange(versionsInRange, part)));
     }
     if (subranges.length === 0) return;
-    const later = laterTag(this.#context.store.collectedThrough, collected);
-    this.#context.send(from, { type: 'audit', collected: later, ranges: subranges });
+    const latestCollected = laterTag(this.#context.store.collectedThrough, collected);
+    this.#context.send(from, { type: 'audit', collected: latestCollected, ranges: subranges });
   }
 
   /** Sends versions, which are ordered by tag, in pages. Each page names the part of the range that it covers. */
@@ -137,11 +137,11 @@ export class Audit extends Archived {
   #sendNewerVersions(to: number, range: TimeRange, peerVersions: readonly Version[]): void {
     const tags = new Map<string, Tag[]>();
     for (const { key, tag } of peerVersions) tags.set(key, [...(tags.get(key) ?? []), tag]);
-    const newer = this.#currentByTag().filter(({ key, tag, siblings }) => {
+    const newerVersions = this.#currentByTag().filter(({ key, tag, siblings }) => {
       const orders = (tags.get(key) ?? []).map((other) => compareTags(tag, other));
       return isInRange(tag, range) && orders.every((order) => (siblings === null ? order > 0 : order !== 0));
     });
-    if (newer.length > 0) this.#sendAll(to, range, newer, false);
+    if (newerVersions.length > 0) this.#sendAll(to, range, newerVersions, false);
   }
 
   /**
@@ -194,10 +194,10 @@ function splitRange(versions: readonly Version[], range: TimeRange): TimeRange[]
   const parts: TimeRange[] = [];
   let { from } = range;
   for (let part = 1; part < FANOUT; part++) {
-    const at = versions[Math.floor((versions.length * part) / FANOUT)]?.tag.time;
-    if (at === undefined || compareHybridTimes(at, from) <= 0) continue;
-    parts.push({ from, to: at });
-    from = at;
+    const splitTime = versions[Math.floor((versions.length * part) / FANOUT)]?.tag.time;
+    if (splitTime === undefined || compareHybridTimes(splitTime, from) <= 0) continue;
+    parts.push({ from, to: splitTime });
+    from = splitTime;
   }
   return [...parts, { from, to: range.to }];
 }

@@ -26,23 +26,23 @@ function generateVersions(randoms: readonly number[]): Version[] {
   const last = [0, 0, 0];
   const sets = new Map<string, SiblingSet>();
   return randoms.map((draw, i) => {
-    const at = draw % 3;
-    const other = (at + 1) % 3;
-    const origin = ORIGINS[at] as string;
-    last[at] = (last[at] ?? 0) + 1;
+    const originIndex = draw % 3;
+    const other = (originIndex + 1) % 3;
+    const origin = ORIGINS[originIndex] as string;
+    last[originIndex] = (last[originIndex] ?? 0) + 1;
     const depends = draw % 5 === 0 && (last[other] ?? 0) > 0;
     const dependencies = depends
       ? VectorClock.from([[ORIGINS[other] as string, last[other] as number]])
       : VectorClock.empty;
-    const tag = { time: { physicalMs: 1_000 + i, logical: 0 }, member: at + 1, incarnation: (at + 1) * 10, boot: 1 };
-    const version = { tag, dot: { origin, sequence: last[at] as number }, dependencies };
+    const tag = { time: { physicalMs: 1_000 + i, logical: 0 }, member: originIndex + 1, incarnation: (originIndex + 1) * 10, boot: 1 };
+    const version = { tag, dot: { origin, sequence: last[originIndex] as number }, dependencies };
     const value = utf8(String(i));
     if (draw % 7 > 2) return { ...version, key: `k${draw % 2}`, value: draw % 3 === 0 ? null : value, siblings: null };
     const key = `s${draw % 2}`;
-    const known = sets.get(`${key} ${draw % 4 === 0 ? at : 'all'}`) ?? DottedVersionVectorSet.empty<Sibling>();
-    const seen = draw % 3 === 0 ? known.join() : VectorClock.empty;
-    const siblings = draw % 5 < 2 ? known.discard(known.join()) : known.update(seen, origin, { tag, value });
-    for (const scope of [at, 'all']) {
+    const existing = sets.get(`${key} ${draw % 4 === 0 ? originIndex : 'all'}`) ?? DottedVersionVectorSet.empty<Sibling>();
+    const seen = draw % 3 === 0 ? existing.join() : VectorClock.empty;
+    const siblings = draw % 5 < 2 ? existing.discard(existing.join()) : existing.update(seen, origin, { tag, value });
+    for (const scope of [originIndex, 'all']) {
       const before = sets.get(`${key} ${scope}`) ?? DottedVersionVectorSet.empty<Sibling>();
       sets.set(`${key} ${scope}`, before.sync(siblings));
     }

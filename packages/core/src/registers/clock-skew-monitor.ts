@@ -79,10 +79,10 @@ export class ClockSkewMonitor extends Archived {
   isConfirmedAt(now: Moment): boolean {
     const { majority, maxDriftMs } = this.#options;
     const offsetMs = now.wallMs - monotonicMs(now);
-    const near = [...this.#offsets.values()].filter(
+    const peersWithinLimit = [...this.#offsets.values()].filter(
       ({ minMs, maxMs }) => offsetMs - maxMs <= maxDriftMs && minMs - offsetMs <= maxDriftMs,
     );
-    return near.length + 1 >= majority;
+    return peersWithinLimit.length + 1 >= majority;
   }
 
   archive(field: Archive): void {

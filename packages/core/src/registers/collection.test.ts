@@ -59,23 +59,23 @@ describe('after a deletion', () => {
   });
 
   it.each(['read', 'range'])('a strong %s ignores a reply from before the deletion (REG4, REG19, G13)', (type) => {
-    const five = new RegistersCluster(5);
-    five.later(five.write(1, 'x', 'a', 'strong'), 2 * SECOND);
-    five.partition([1, 2, 3], [4, 5]);
-    expect(five.later(five.write(1, 'x', null, 'strong'))).toBe('written at strong');
+    const cluster = new RegistersCluster(5);
+    cluster.later(cluster.write(1, 'x', 'a', 'strong'), 2 * SECOND);
+    cluster.partition([1, 2, 3], [4, 5]);
+    expect(cluster.later(cluster.write(1, 'x', null, 'strong'))).toBe('written at strong');
     const terms = { level: 'strong', degradeTo: null, timeoutUs: 60 * SECOND, token: null } as const;
-    const request = five.ask(
+    const request = cluster.ask(
       5,
       type === 'read' ? { type: 'read', key: 'x', ...terms } : { type: 'range', prefix: 'x', limit: 9, ...terms },
     );
-    five.deliver();
+    cluster.deliver();
     // Member 4 has replied. From now on only member 5's queries are dropped, until all members have collected the
     // tombstone.
-    five.cut = (from, _, message) => from === 5 && (message.type === 'query' || message.type === 'list');
-    five.run(10 * SECOND);
-    expect(recordCounts(five)).toEqual([0, 0, 0, 0, 0]);
-    five.heal();
-    expect(five.later(request)).toBe(type === 'read' ? 'absent' : '');
+    cluster.cut = (from, _, message) => from === 5 && (message.type === 'query' || message.type === 'list');
+    cluster.run(10 * SECOND);
+    expect(recordCounts(cluster)).toEqual([0, 0, 0, 0, 0]);
+    cluster.heal();
+    expect(cluster.later(request)).toBe(type === 'read' ? 'absent' : '');
   });
 
   it('a hint for the old incarnation of a wiped member does not resurrect the value (REG8, REG9, G13)', () => {

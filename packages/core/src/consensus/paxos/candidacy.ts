@@ -72,8 +72,8 @@ export class Candidacy extends Archived {
     if (this.#nextPageIndex.get(from) !== promise.fromIndex) return false;
     this.#nextPageIndex.set(from, promise.nextIndex === 0 ? DONE : promise.nextIndex);
     for (const reported of promise.accepted) {
-      const known = this.#reported.get(reported.entry.index);
-      if (known !== undefined && !hasHigherBallot(reported, known)) continue;
+      const existing = this.#reported.get(reported.entry.index);
+      if (existing !== undefined && !hasHigherBallot(reported, existing)) continue;
       this.#reported.set(reported.entry.index, reported);
       if (reported.entry.index === this.fromIndex) this.cluster = cluster;
     }

@@ -14,8 +14,8 @@ import type { Slots } from './slots.ts';
 
 const ROLES: readonly Role[] = ['follower', 'candidate', 'leader'];
 const NEVER = Number.MAX_SAFE_INTEGER;
-const PROMISE_ENTRIES_MAX = 1024;
-const PROMISE_BYTES_MAX = 1024 * 1024;
+const MAX_PROMISE_ENTRIES = 1024;
+const MAX_PROMISE_BYTES = 1024 * 1024;
 
 export interface ElectionCallbacks {
   /** Whether this member may campaign: it is registered, and no snapshot is replacing its state. */
@@ -121,7 +121,7 @@ export class Election extends Archived {
       this.#backOff();
       this.#promise(ballot);
     }
-    const { accepted, nextIndex } = this.#slots.page(fromIndex, PROMISE_ENTRIES_MAX, PROMISE_BYTES_MAX);
+    const { accepted, nextIndex } = this.#slots.page(fromIndex, MAX_PROMISE_ENTRIES, MAX_PROMISE_BYTES);
     const reported = accepted.filter(({ entry }) => this.#rules.tells(entry.index, context.commitIndex));
     context.sendOnceDurable(from, { type: 'promise', ballot, fromIndex, accepted: reported, nextIndex });
   }
@@ -231,7 +231,7 @@ export class Election extends Archived {
     for (const peer of this.#membership.others) this.#context.send(peer, { type: 'register' });
   }
 
-  /** Campaigns again with a stable ballot, which membership changes require (see ballots.ts). */
+  /** Campaigns again with a fixed-owner ballot, which membership changes require (see ballots.ts). */
   takeStableBallot(): void {
     this.#highestSeenBallot = Math.max(this.#highestSeenBallot, FIRST_FIXED_OWNER_BALLOT);
     this.#campaign(0);

@@ -15,8 +15,8 @@ import { Progress } from './progress.ts';
 import type { PaxosRules, QuorumPurpose } from './rules.ts';
 import type { Slots } from './slots.ts';
 
-const ACCEPT_ENTRIES_MAX = 1024;
-const ACCEPT_BYTES_MAX = 1024 * 1024;
+const MAX_ACCEPT_ENTRIES = 1024;
+const MAX_ACCEPT_BYTES = 1024 * 1024;
 /** Limits on proposals that are not chosen yet. */
 const MAX_PENDING_ENTRIES = 64 * 1024;
 const MAX_PENDING_BYTES = 64 * 1024 * 1024;
@@ -101,7 +101,7 @@ export class Leadership extends Archived implements ReadLeader {
 
   #findFreeBit(): number {
     let bit = 1;
-    for (const taken = new Set(this.#memberBits.values()); taken.has(bit); ) bit <<= 1;
+    for (const usedBits = new Set(this.#memberBits.values()); usedBits.has(bit); ) bit <<= 1;
     return bit;
   }
 
@@ -175,7 +175,7 @@ export class Leadership extends Archived implements ReadLeader {
       newest.message.chosenIndex === chosenIndex &&
       newest.message.round === this.round;
     if (isSame) return newest.message;
-    const entries = slots.slice(fromIndex, ACCEPT_ENTRIES_MAX, ACCEPT_BYTES_MAX);
+    const entries = slots.slice(fromIndex, MAX_ACCEPT_ENTRIES, MAX_ACCEPT_BYTES);
     const message = { type: 'accept', ballot, entries, chosenIndex, round: this.round } as const;
     this.#cachedAccept = { message, fromIndex, lastIndex };
     return message;
@@ -295,9 +295,9 @@ export class Leadership extends Archived implements ReadLeader {
   /** Whether a majority of the voters has responded since the last call. */
   hearsMajority(): boolean {
     const { voters } = this.#options.membership;
-    const heard = voters.filter((voter) => this.#isSelf(voter) || this.#progress.get(voter)?.active === true);
+    const activeVoters = voters.filter((voter) => this.#isSelf(voter) || this.#progress.get(voter)?.active === true);
     for (const progress of this.#progress.values()) progress.active = false;
-    return heard.length >= this.#majority('lead');
+    return activeVoters.length >= this.#majority('lead');
   }
 
   // ── membership changes (SPEC.md, "Membership") ────────────────────────────────────────────────────────────────
@@ -388,8 +388,8 @@ export class Leadership extends Archived implements ReadLeader {
   mayForget(through: number): number {
     const { rules, slots } = this.#options;
     const { index, maxBytes } = this.#sender.needs(through, (peer) => this.#progress.get(peer)?.throughIndex);
-    const needed = rules.mayForget(through, index);
-    return needed === through ? through : Math.max(needed, Math.min(through, slots.indexBefore(maxBytes)));
+    const retainedIndex = rules.mayForget(through, index);
+    return retainedIndex === through ? through : Math.max(retainedIndex, Math.min(through, slots.indexBefore(maxBytes)));
   }
 
   /** Called when this member stops leading. */

@@ -11,8 +11,8 @@ import type { Accepted, Configuration, MembershipChange } from '../replica.ts';
 import { FIRST_FIXED_OWNER_BALLOT } from './ballots.ts';
 import { PaxosBench, type PaxosBenchOptions } from './paxos-bench.test-support.ts';
 
-const NONE = new Uint8Array(0);
-const ADD_4: MembershipChange = { type: 'addLearner', id: 4, directory: directoryOf(4), context: NONE };
+const EMPTY_BYTES = new Uint8Array(0);
+const ADD_4: MembershipChange = { type: 'addLearner', id: 4, directory: directoryOf(4), context: EMPTY_BYTES };
 const LEARNER_4 = applyChanges(initialConfiguration([1, 2, 3]), [ADD_4]);
 /** Promotes member 4 and removes 2 and 3, which leaves the voters 1 and 4. */
 const REPLACE_VOTERS: readonly MembershipChange[] = [
@@ -21,7 +21,7 @@ const REPLACE_VOTERS: readonly MembershipChange[] = [
   { type: 'remove', id: 3 },
 ];
 
-/** Returns a leader in a stable ballot, which allows membership changes. Member 4 is a learner. */
+/** Returns a leader in a fixed-owner ballot, which allows membership changes. Member 4 is a learner. */
 function stableLeader(options: PaxosBenchOptions = {}): PaxosBench {
   const leader = new PaxosBench({
     recovered: { term: FIRST_FIXED_OWNER_BALLOT },
@@ -45,14 +45,14 @@ const configurationAt = (index: number, ballot: number, configuration: Configura
 });
 
 describe('a membership change', () => {
-  it('requires a stable ballot, so the leader campaigns for one first (PI1, PI18)', () => {
+  it('requires a fixed-owner ballot, so the leader campaigns for one first (PI1, PI18)', () => {
     const leader = new PaxosBench().leadChosen();
     const effects = leader.step({ type: 'change', id: 50, changes: [ADD_4] });
     expect(effectsOfType(effects, 'rejected')).toEqual([{ type: 'rejected', id: 50, reason: 'ChangeUnderWay' }]);
     expect(sendEffects(effects, 'prepare', 2)[0]?.message.ballot).toBe(FIRST_FIXED_OWNER_BALLOT + 1);
   });
 
-  it('is rejected if a member ID is too high for stable ballots (PI1)', () => {
+  it('is rejected if a member ID is too high for fixed-owner ballots (PI1)', () => {
     const configuration = encodeConfiguration(initialConfiguration([1, 2, 65_537]));
     const leader = new PaxosBench({ configuration }).lead();
     const effects = leader.step({ type: 'change', id: 50, changes: [{ type: 'demote', id: 2 }] });
@@ -96,13 +96,13 @@ describe('a membership change', () => {
   it('is rejected while another change is in progress, or if the promoted learner lags (R13, PI18)', () => {
     const leader = stableLeader();
     change(leader, REPLACE_VOTERS);
-    const reasonOf = (effects: ReturnType<typeof change>) => effectsOfType(effects, 'rejected')[0]?.reason;
-    expect(reasonOf(change(leader, [{ type: 'remove', id: 4 }], 51))).toBe('ChangeUnderWay');
+    const getRejectionReason = (effects: ReturnType<typeof change>) => effectsOfType(effects, 'rejected')[0]?.reason;
+    expect(getRejectionReason(change(leader, [{ type: 'remove', id: 4 }], 51))).toBe('ChangeUnderWay');
     const lagging = new PaxosBench({
       recovered: { term: FIRST_FIXED_OWNER_BALLOT },
       configuration: encodeConfiguration(LEARNER_4),
     });
-    expect(reasonOf(change(lagging.leadChosen(), [{ type: 'promote', id: 4 }]))).toBe('LearnerBehind');
+    expect(getRejectionReason(change(lagging.leadChosen(), [{ type: 'promote', id: 4 }]))).toBe('LearnerBehind');
   });
 
   it('is rejected if the promoted learner lacks a few large entries (PI18)', () => {
@@ -192,8 +192,8 @@ describe('members during additions and removals', () => {
   });
 
   it('a removed member is ignored and notified of its removal (R12, PI21)', () => {
-    const after = encodeConfiguration(leaveJoint(applyChanges(LEARNER_4, REPLACE_VOTERS)));
-    const member = new PaxosBench({ configuration: after, recovered: { snapshotIndex: 2 } });
+    const finalConfiguration = encodeConfiguration(leaveJoint(applyChanges(LEARNER_4, REPLACE_VOTERS)));
+    const member = new PaxosBench({ configuration: finalConfiguration, recovered: { snapshotIndex: 2 } });
     expect(sendEffects(member.prepare(2, FIRST_FIXED_OWNER_BALLOT + 2), 'removed', 2)).toHaveLength(1);
     expect(sendEffects(member.effects, 'promise')).toEqual([]);
     expect(effectsOfType(member.receive(4, { type: 'removed' }), 'stop')).toMatchObject([{ code: 'Removed' }]);

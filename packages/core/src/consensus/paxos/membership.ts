@@ -42,10 +42,10 @@ export class Membership extends Archived {
     this.#directory = directory;
     this.#isJoining = members.length === 0;
     this.#configuration = initialConfiguration(members, contextOf);
-    this.#use(this.#configuration, 0);
+    this.#setConfiguration(this.#configuration, 0);
   }
 
-  #use(configuration: Configuration, index: number): void {
+  #setConfiguration(configuration: Configuration, index: number): void {
     this.#configuration = configuration;
     this.#index = index;
     this.#voters = votersOf(configuration);
@@ -61,7 +61,7 @@ export class Membership extends Archived {
   /** Switches this member from bootstrapping to joining a running cluster. */
   join(): void {
     this.#isJoining = true;
-    this.#use(initialConfiguration([]), 0);
+    this.#setConfiguration(initialConfiguration([]), 0);
   }
 
   get configuration(): Configuration {
@@ -102,7 +102,7 @@ export class Membership extends Archived {
   // ── learning ──────────────────────────────────────────────────────────────────────────────────────────────────
 
   recover(index: number, configuration: Uint8Array, accepted: readonly Accepted[]): void {
-    if (configuration.length > 0) this.#use(decodeConfiguration(configuration), index);
+    if (configuration.length > 0) this.#setConfiguration(decodeConfiguration(configuration), index);
     for (const { entry } of accepted) this.adoptInitial(entry);
     this.#stopIfReplaced();
   }
@@ -115,22 +115,22 @@ export class Membership extends Archived {
   adoptInitial(entry: Entry): boolean {
     if (this.#index > 0 || this.#isJoining || !isConfiguration(entry) || entry.term >= FIRST_FIXED_OWNER_BALLOT)
       return false;
-    const before = String(this.ids);
-    this.#use(decodeConfiguration(entry.command), 0);
-    return String(this.ids) !== before;
+    const previousIds = String(this.ids);
+    this.#setConfiguration(decodeConfiguration(entry.command), 0);
+    return String(this.ids) !== previousIds;
   }
 
   /** Adopts the configuration of a chosen entry, or of the snapshot at this index. */
   learn(index: number, configuration: Uint8Array): void {
     if (configuration.length === 0) return;
-    this.#use(decodeConfiguration(configuration), index);
+    this.#setConfiguration(decodeConfiguration(configuration), index);
     this.#stopIfReplaced();
   }
 
   #stopIfReplaced(): void {
-    const own = memberOf(this.#configuration, this.#context.member);
-    if (own === undefined || isUnclaimed(own) || own.directory === this.#directory) return;
-    if (this.#isJoining || own.directory !== 0) this.stopAsReplaced();
+    const ownEntry = memberOf(this.#configuration, this.#context.member);
+    if (ownEntry === undefined || isUnclaimed(ownEntry) || ownEntry.directory === this.#directory) return;
+    if (this.#isJoining || ownEntry.directory !== 0) this.stopAsReplaced();
   }
 
   /** Stops this member, because its ID is permanently bound to another directory (zoo rule R26). */
@@ -147,9 +147,9 @@ export class Membership extends Archived {
   judge(from: number, directory: number, reported: readonly Configuration[]): SenderStatus {
     if (this.#hasRemoved(from)) return 'removed';
     for (const configuration of [this.#configuration, ...reported]) {
-      const known = memberOf(configuration, from)?.directory ?? 0;
-      if (isUnclaimed({ directory: known })) return 'unclaimed';
-      if (known !== 0 && known !== directory) return 'replaced';
+      const boundDirectory = memberOf(configuration, from)?.directory ?? 0;
+      if (isUnclaimed({ directory: boundDirectory })) return 'unclaimed';
+      if (boundDirectory !== 0 && boundDirectory !== directory) return 'replaced';
     }
     return 'heard';
   }
@@ -193,7 +193,7 @@ export class Membership extends Archived {
 
   archive(field: Archive): void {
     this.#isJoining = field(bool, this.#isJoining);
-    this.#use(field(configurationCodec, this.#configuration), field(varint, this.#index));
+    this.#setConfiguration(field(configurationCodec, this.#configuration), field(varint, this.#index));
   }
 }
 

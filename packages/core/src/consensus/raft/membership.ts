@@ -25,6 +25,9 @@ import { type QuorumPurpose, RAFT_RULES, type RaftRules } from './rules.ts';
 /**
  * This member's view of the membership: whose messages it accepts, whom it sends to, and whose votes count (§6;
  * dissertation §4).
+ *
+ *   simple ── change of voters ──► joint: both sets must agree ── committed ──► simple: the leader appends it by itself
+ *      └───── change of learners ────────────────────────────────────────────────►┘
  */
 export class Membership extends Archived {
   readonly #context: ReplicaContext<RaftMessage>;

@@ -45,9 +45,9 @@ export class RecentChanges {
       for (const version of versions) this.add(version);
       return;
     }
-    const [earlier, from, through] = [this.#versions, this.#first, last.modRevision - 1];
+    const [evicted, from, through] = [this.#versions, this.#first, last.modRevision - 1];
     this.restart(last.modRevision);
-    if (from <= through) this.#onEvicted(earlier, from, through);
+    if (from <= through) this.#onEvicted(evicted, from, through);
   }
 
   /** Discards all changes and starts again after `revision`, because the changes up to it are unknown. */
@@ -66,7 +66,7 @@ export class RecentChanges {
       if ((this.#versions[middle] as Version).modRevision < revision) low = middle + 1;
       else high = middle;
     }
-    for (let at = low; at < this.#versions.length; at++) yield this.#versions[at] as Version;
+    for (let index = low; index < this.#versions.length; index++) yield this.#versions[index] as Version;
   }
 
   /** Evicts half of the changes in one go, which keeps the amortized cost per change constant. */

@@ -79,9 +79,9 @@ export class Search {
     return this.#found.size;
   }
 
-  /** Reads at most `versionsMax` versions; a large one counts as several. */
-  advance(stores: VersionStores, versionsMax: number): void {
-    let remaining = versionsMax;
+  /** Reads at most `maxVersions` versions; a large one counts as several. */
+  advance(stores: VersionStores, maxVersions: number): void {
+    let remaining = maxVersions;
     while (remaining > 0 && this.#stage !== 'done') {
       remaining = this.#stage === 'listed' ? this.#readHistory(remaining) : this.#walk(stores, this.#stage, remaining);
     }
@@ -106,13 +106,13 @@ export class Search {
     for (const version of versions) if (isWithin(this.#keys, version.key)) this.#add(version);
   }
 
-  #readHistory(versionsMax: number): number {
+  #readHistory(maxVersions: number): number {
     const historyCursor = this.#historyCursor as HistoryCursor;
-    const wanted = { keys: this.#keys, through: this.#through };
+    const filter = { keys: this.#keys, through: this.#through };
     const next = historyCursor.history.read(
       historyCursor.next,
-      versionsMax * HISTORY_ENTRIES_PER_VERSION,
-      wanted,
+      maxVersions * HISTORY_ENTRIES_PER_VERSION,
+      filter,
       (key, revision, sub) => this.#found.add(key, revision, sub, revisionToGeneration(revision)),
     );
     if (next === 'done') this.#stage = 'done';
@@ -121,8 +121,8 @@ export class Search {
     return 0;
   }
 
-  #walk(stores: VersionStores, stage: 'current' | 'past', versionsMax: number): number {
-    let remaining = versionsMax;
+  #walk(stores: VersionStores, stage: 'current' | 'past', maxVersions: number): number {
+    let remaining = maxVersions;
     stores[stage].scan(this.#next, this.#scanEnd(stage), (key, version) => {
       this.#add(version);
       this.#next = key;
@@ -165,10 +165,10 @@ export class Search {
 export function loadVersion({ current, past }: VersionStores, found: FoundChange): Version {
   const { revision, sub, generation } = found;
   const key = found.bytes.subarray(found.start, found.end);
-  const present = current.get(key);
-  if (present?.modRevision === revision && present.sub === sub) return present;
-  for (let at = nextGeneration(past, generation); at !== null; at = nextGeneration(past, at + 1)) {
-    const version = past.get(pastKey(at, key, revision, sub));
+  const currentVersion = current.get(key);
+  if (currentVersion?.modRevision === revision && currentVersion.sub === sub) return currentVersion;
+  for (let candidateGeneration = nextGeneration(past, generation); candidateGeneration !== null; candidateGeneration = nextGeneration(past, candidateGeneration + 1)) {
+    const version = past.get(pastKey(candidateGeneration, key, revision, sub));
     if (version !== undefined) return version;
   }
   throw new AssertionError('a version that is not compacted exists');

@@ -16,7 +16,7 @@ const NEAR_REVISIONS = 16_384;
  * Maximum number of searches that are extended with changes evicted from `RecentChanges`. Each extension delays a
  * write.
  */
-const EXTENDED_MAX = 16;
+const MAX_EXTENDED_SEARCHES = 16;
 
 export interface SearchLimits {
   /** Maximum number of changes that all searches together may hold. */
@@ -27,7 +27,7 @@ export interface SearchLimits {
 
 export class Searches {
   readonly #limits: SearchLimits;
-  readonly #all = new Set<Search>();
+  readonly #searches = new Set<Search>();
   readonly #versionCache: LoadedVersions;
   /** The change history, or null if it is not enabled. */
   history: ChangeHistory | null = null;
@@ -54,7 +54,7 @@ export class Searches {
     const search = new Search(range.keys, next, throughRevision, this.#findInHistory(range.keys, next, throughRevision, stores));
     search.readers = 1;
     range.searches.add(search);
-    this.#all.add(search);
+    this.#searches.add(search);
     return search;
   }
 
@@ -85,8 +85,8 @@ export class Searches {
   }
 
   /** Continues a search. Returns true when it is done. */
-  advance(search: Search, stores: VersionStores, versionsMax: number): boolean {
-    search.advance(stores, versionsMax);
+  advance(search: Search, stores: VersionStores, maxVersions: number): boolean {
+    search.advance(stores, maxVersions);
     this.#truncate(search);
     return search.isDone;
   }
@@ -104,9 +104,9 @@ export class Searches {
   onForgotten(versions: readonly Version[], from: number, through: number): void {
     this.history?.add(versions, from, through);
     let extended = 0;
-    for (const search of this.#all) {
+    for (const search of this.#searches) {
       if (search.through !== from - 1) continue;
-      if (++extended > EXTENDED_MAX) return;
+      if (++extended > MAX_EXTENDED_SEARCHES) return;
       search.extend(versions, through);
       this.#truncate(search);
     }
@@ -116,9 +116,9 @@ export class Searches {
     for (const search of searches) {
       if (search.readers > 0) continue;
       searches.delete(search);
-      this.#all.delete(search);
+      this.#searches.delete(search);
     }
-    if (this.#all.size === 0) this.#versionCache.clear();
+    if (this.#searches.size === 0) this.#versionCache.clear();
   }
 
   /**
@@ -128,9 +128,9 @@ export class Searches {
     const { all, each } = this.#limits;
     // Truncating only at twice the limit makes it rare.
     if (search.size < 2 * each) return;
-    const large = [...this.#all].filter(({ size }) => size > each);
-    const free = all - large.reduce((sum, { size }) => sum + size, -search.size);
-    const maxCount = Math.max(each, free, Math.floor(all / large.length));
+    const largeSearches = [...this.#searches].filter(({ size }) => size > each);
+    const free = all - largeSearches.reduce((sum, { size }) => sum + size, -search.size);
+    const maxCount = Math.max(each, free, Math.floor(all / largeSearches.length));
     if (search.size >= 2 * maxCount) search.keepFirst(maxCount);
   }
 }

@@ -181,7 +181,7 @@ export class Watch {
   #reportVersions(
     versions: Iterable<Version>,
     end: number,
-    versionsMax: number,
+    maxVersions: number,
   ): Extract<WatchNews, { type: 'events' }> {
     const { limits, shared } = this.#feed;
     if (shared !== null && this.#mayShare(shared)) return this.#report(shared.events, shared.through);
@@ -189,17 +189,17 @@ export class Watch {
     const store = this.#feed.store();
     const events: WatchEvent[] = [];
     let sizeBytes = 0;
-    let last = 0;
-    let left = versionsMax;
+    let lastRevision = 0;
+    let remaining = maxVersions;
     for (const version of versions) {
-      const isFull = events.length >= limits.events || sizeBytes >= limits.sizeBytes || left <= 0;
-      if (isFull && version.modRevision !== last) {
+      const isFull = events.length >= limits.events || sizeBytes >= limits.sizeBytes || remaining <= 0;
+      if (isFull && version.modRevision !== lastRevision) {
         const through = version.modRevision - 1;
         this.#share({ next, revision: null, events, through });
         return this.#report(events, through);
       }
-      last = version.modRevision;
-      left--;
+      lastRevision = version.modRevision;
+      remaining--;
       if (!this.wants(version)) continue;
       const event = toEvent(store, version, this.#withPrevious);
       sizeBytes += sizeOfEvent(event);

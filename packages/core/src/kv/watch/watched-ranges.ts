@@ -35,10 +35,10 @@ export class WatchedRanges {
 
   /** Registers a watch of these keys, and returns its range. `leave` must be called with the result. */
   enter(keys: KeyRange): WatchedRange {
-    const known = this.#find(keys);
-    if (known !== null) {
-      known.watches++;
-      return known;
+    const existing = this.#find(keys);
+    if (existing !== null) {
+      existing.watches++;
+      return existing;
     }
     const group = { keys, waiting: new Set<Watch>(), searches: new Set<Search>() };
     const node: Node = { ...group, rank: this.#nextRank(), watches: 1, left: null, right: null, highest: keys.to };
@@ -54,9 +54,9 @@ export class WatchedRanges {
 
   /** Returns the ranges that contain the key. */
   at(key: Uint8Array): readonly WatchedRange[] {
-    const found: WatchedRange[] = [];
-    collect(this.#root, key, found);
-    return found;
+    const matches: WatchedRange[] = [];
+    collect(this.#root, key, matches);
+    return matches;
   }
 
   #find(keys: KeyRange): Node | null {
@@ -78,13 +78,13 @@ export class WatchedRanges {
   }
 }
 
-function collect(node: Node | null, key: Uint8Array, found: WatchedRange[]): void {
+function collect(node: Node | null, key: Uint8Array, matches: WatchedRange[]): void {
   if (node === null || !endsAfter(node.highest, key)) return;
-  collect(node.left, key, found);
+  collect(node.left, key, matches);
   const { from, to } = node.keys;
   if (compareBytes(from, key) > 0) return;
-  if (endsAfter(to, key)) found.push(node);
-  collect(node.right, key, found);
+  if (endsAfter(to, key)) matches.push(node);
+  collect(node.right, key, matches);
 }
 
 function insert(root: Node | null, node: Node): Node {

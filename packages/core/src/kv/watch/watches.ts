@@ -46,7 +46,7 @@ export class Watches {
   readonly #source: Watchable;
   readonly #rules: WatchRules;
   readonly #recent: RecentChanges;
-  readonly #all = new Set<Watch>();
+  readonly #watches = new Set<Watch>();
   readonly #ranges = new WatchedRanges();
   readonly #searches: Searches;
   readonly #feed: WatchFeed;
@@ -81,17 +81,17 @@ export class Watches {
   }
 
   get #isIdle(): boolean {
-    return this.#all.size === 0 && this.#searches.history === null;
+    return this.#watches.size === 0 && this.#searches.history === null;
   }
 
   get size(): number {
-    return this.#all.size;
+    return this.#watches.size;
   }
 
   /** Number of watches that have not read everything. */
   get behind(): number {
     let behind = 0;
-    for (const watch of this.#all) if (!watch.waits) behind++;
+    for (const watch of this.#watches) if (!watch.waits) behind++;
     return behind;
   }
 
@@ -100,9 +100,9 @@ export class Watches {
    * events, `observe` calls `onNews` at the next change.
    */
   open(options: WatchOptions, onNews: () => void): Watch {
-    if (this.#all.size === 0) this.#seenRevision = this.#currentStore().revision;
+    if (this.#watches.size === 0) this.#seenRevision = this.#currentStore().revision;
     const watch = new Watch(this.#feed, this.#ranges.enter(options.keys), options, onNews);
-    this.#all.add(watch);
+    this.#watches.add(watch);
     return watch;
   }
 
@@ -111,7 +111,7 @@ export class Watches {
     if (this.#isIdle) return;
     const { revision } = this.#currentStore();
     if (revision === this.#seenRevision) return;
-    if (this.#all.size === 0) {
+    if (this.#watches.size === 0) {
       this.#seenRevision = revision;
       return;
     }
@@ -121,12 +121,12 @@ export class Watches {
     this.#seenRevision = revision;
     const woken = this.#woken;
     this.#woken = [];
-    for (const watch of woken) if (this.#all.has(watch)) watch.onNews();
+    for (const watch of woken) if (this.#watches.has(watch)) watch.onNews();
   }
 
   /** Calls `onNews` of every watch, even without a change. */
   callAll(): void {
-    for (const watch of [...this.#all]) watch.onNews();
+    for (const watch of [...this.#watches]) watch.onNews();
   }
 
   /** Returns the current store, and makes it report its changes to `#recent`. */
@@ -138,7 +138,7 @@ export class Watches {
   }
 
   #wakeAll(seen: number): void {
-    const waiting = [...this.#all].filter((watch) => watch.waits);
+    const waiting = [...this.#watches].filter((watch) => watch.waits);
     for (const watch of waiting) watch.wake(seen);
     this.#woken.push(...waiting);
   }
@@ -167,7 +167,7 @@ export class Watches {
   }
 
   #close(watch: Watch): void {
-    if (!this.#all.delete(watch)) return;
+    if (!this.#watches.delete(watch)) return;
     this.#ranges.leave(watch.range);
     this.#searches.tidy(watch.range);
     if (this.#feed.shared?.range === watch.range) this.#feed.shared = null;
