@@ -154,11 +154,11 @@ const MAX_CHARS_PER_CALL = 4_096;
 /** Returns a string with one character per byte, because a Set cannot compare byte arrays. */
 function keyToString(key: Uint8Array): string {
   let name = '';
-  for (let at = 0; at < key.length; at += MAX_CHARS_PER_CALL) {
+  for (let offset = 0; offset < key.length; offset += MAX_CHARS_PER_CALL) {
     name += Reflect.apply(
       String.fromCharCode,
       null,
-      key.length > MAX_CHARS_PER_CALL ? key.subarray(at, at + MAX_CHARS_PER_CALL) : key,
+      key.length > MAX_CHARS_PER_CALL ? key.subarray(offset, offset + MAX_CHARS_PER_CALL) : key,
     );
   }
   return name;

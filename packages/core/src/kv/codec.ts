@@ -324,9 +324,9 @@ function encodeBytes(writer: ByteWriter, value: Uint8Array): void {
 }
 
 function encodeName<Name extends string>(writer: ByteWriter, names: readonly Name[], name: Name): void {
-  const at = names.indexOf(name);
-  if (at < 0) throw invalidRequestError(`${String(name)} is not one of ${names.join(', ')}`);
-  writer.u8(at);
+  const index = names.indexOf(name);
+  if (index < 0) throw invalidRequestError(`${String(name)} is not one of ${names.join(', ')}`);
+  writer.u8(index);
 }
 
 function decodeName<Name extends string>(reader: ByteReader, names: readonly Name[]): Name {
@@ -335,10 +335,10 @@ function decodeName<Name extends string>(reader: ByteReader, names: readonly Nam
   return name;
 }
 
-function invalidRequestError(what: string): PolderError {
-  return new PolderError('InvalidRequest', `${what}, so nothing was changed.`);
+function invalidRequestError(problem: string): PolderError {
+  return new PolderError('InvalidRequest', `${problem}, so nothing was changed.`);
 }
 
-function malformedError(what: string): PolderError {
-  return new PolderError('MalformedBytes', `A KV request ${what}. Another version of Polder may have written it.`);
+function malformedError(problem: string): PolderError {
+  return new PolderError('MalformedBytes', `A KV request ${problem}. Another version of Polder may have written it.`);
 }

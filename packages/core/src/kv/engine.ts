@@ -109,7 +109,7 @@ export function readTransaction(reader: ByteReader): Transaction {
   for (let trees = reader.varint(); trees > 0; trees--) {
     const name = reader.string();
     const list: Change[] = [];
-    for (let left = reader.varint(); left > 0; left--) {
+    for (let remaining = reader.varint(); remaining > 0; remaining--) {
       const key = reader.bytes();
       const existed = reader.bool();
       list.push({ key, bytes: reader.bool() ? reader.bytes() : null, existed });

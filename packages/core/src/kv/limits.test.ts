@@ -20,7 +20,7 @@ import { leaseStoresInMemory } from './lease/lease-table.ts';
 import { storesInMemory } from './versioned-store.ts';
 
 const MIB = 1024 * 1024;
-const all = { key: utf8('\0'), rangeEnd: utf8('\0') };
+const allKeys = { key: utf8('\0'), rangeEnd: utf8('\0') };
 const put: RequestOp = { type: 'put', key: utf8('z'), value: utf8('v') };
 
 let machine: KvStateMachine;
@@ -50,16 +50,16 @@ describe('limits for one request', () => {
     for (const name of 'abcdefghijklmnopqrst') apply({ type: 'put', key: utf8(name), value: new Uint8Array(MIB) });
     const revision = machine.revision();
     apply({ type: 'put', key: utf8('a') });
-    const allKeysExist = { ...all, target: 'version', result: 'greater', version: 0 } as const;
+    const allKeysExist = { ...allKeys, target: 'version', result: 'greater', version: 0 } as const;
     const reads: readonly RequestOp[] = [
-      { type: 'range', ...all },
-      { type: 'range', ...all, revision },
+      { type: 'range', ...allKeys },
+      { type: 'range', ...allKeys, revision },
       { type: 'txn', compare: [allKeysExist], success: [], failure: [] },
     ];
-    const before = machine.revision();
+    const previousRevision = machine.revision();
     for (const read of reads) {
       expect(apply(txn([...repeat(60, read), put]))).toBe('requestTooLarge');
-      expect(machine.revision()).toBe(before);
+      expect(machine.revision()).toBe(previousRevision);
     }
     expect(apply(txn([...repeat(3, reads[0] as RequestOp), put]))).toBe('ok');
   });
@@ -68,7 +68,7 @@ describe('limits for one request', () => {
     const stores = { ...storesInMemory(), ...leaseStoresInMemory() };
     machine = new KvStateMachine(() => stores);
     apply(put);
-    const read = (overrides: Partial<RangeRequest> = {}) => machine.query({ type: 'range', ...all, ...overrides });
+    const read = (overrides: Partial<RangeRequest> = {}) => machine.query({ type: 'range', ...allKeys, ...overrides });
     // Pretends that the store has this many keys.
     stores.current.count = () => 2_000_001;
     Object.defineProperty(stores.current, 'size', { value: 2_000_001 });
@@ -82,9 +82,9 @@ describe('limits for one request', () => {
 
   test('one request deletes no more than fits into a member’s memory (K17)', () => {
     for (let each = 0; each < 5_000; each++) apply({ type: 'put', key: utf8(`${each}`) });
-    expect(apply(txn(repeat(101, { type: 'deleteRange', ...all })))).toBe('requestTooLarge');
+    expect(apply(txn(repeat(101, { type: 'deleteRange', ...allKeys })))).toBe('requestTooLarge');
     expect(machine.keyCount()).toBe(5_000);
-    expect(apply(txn(repeat(99, { type: 'deleteRange', ...all })))).toBe('ok');
+    expect(apply(txn(repeat(99, { type: 'deleteRange', ...allKeys })))).toBe('ok');
     expect(machine.keyCount()).toBe(0);
   });
 

@@ -35,12 +35,12 @@ export class LongDeletion {
   }
 
   /** Returns null if the request is rejected, or small enough to be executed in one step. */
-  static begin(state: KvState, request: KvRequest, at: Pick<Entry, 'index' | 'term'>): LongDeletion | null {
+  static begin(state: KvState, request: KvRequest, position: Pick<Entry, 'index' | 'term'>): LongDeletion | null {
     if (request.type === 'client') {
       const isDenied = checkPermission(state, request.caller, request.request) !== null;
-      return isDenied ? null : LongDeletion.begin(state, request.request, at);
+      return isDenied ? null : LongDeletion.begin(state, request.request, position);
     }
-    return isLong(state, request, at) ? new LongDeletion(state, request) : null;
+    return isLong(state, request, position) ? new LongDeletion(state, request) : null;
   }
 
   /** Deletes the next batch of keys. Returns whether more remain. */
@@ -93,9 +93,9 @@ export class LongDeletion {
   }
 }
 
-function isLong(state: KvState, request: KvRequest, at: Pick<Entry, 'index' | 'term'>): request is Deletion {
+function isLong(state: KvState, request: KvRequest, position: Pick<Entry, 'index' | 'term'>): request is Deletion {
   if (request.type === 'leaseRevoke') {
-    if (leaseToRevoke(state, request, at) === undefined) return false;
+    if (leaseToRevoke(state, request, position) === undefined) return false;
     return state.leases.keysOf(request.id, EMPTY_BYTES, STEP_KEYS).length === STEP_KEYS;
   }
   if (request.type !== 'deleteRange' || (request.rangeEnd?.length ?? 0) === 0) return false;

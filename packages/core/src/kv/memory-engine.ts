@@ -88,7 +88,7 @@ export class MemoryEngine implements Engine {
     for (let trees = reader.varint(); trees > 0; trees--) {
       const store = new MemoryStore<Uint8Array>();
       this.#trees.set(reader.string(), store);
-      for (let left = reader.varint(); left > 0; left--) store.put(reader.bytes(), reader.bytes());
+      for (let remaining = reader.varint(); remaining > 0; remaining--) store.put(reader.bytes(), reader.bytes());
     }
     this.#record = reader.bool() ? reader.bytes() : null;
     this.#pending = reader.bool() ? readTransaction(reader) : null;
@@ -99,8 +99,8 @@ function applyChange(store: MemoryStore<Uint8Array>, { key, bytes, existed }: Ch
   const { size } = store;
   if (bytes === null) store.delete(key);
   else store.put(key, bytes);
-  const wasThere = bytes === null ? store.size < size : store.size === size;
-  assert(wasThere === existed, '`existed` matches the tree');
+  const wasPresent = bytes === null ? store.size < size : store.size === size;
+  assert(wasPresent === existed, '`existed` matches the tree');
 }
 
 class MemoryTree implements Tree {
@@ -135,11 +135,11 @@ class MemoryTree implements Tree {
   }
 
   skip(from: Uint8Array, to: Uint8Array | null, keys: number): Uint8Array | null {
-    let left = keys;
+    let remaining = keys;
     let next: Uint8Array | null = null;
     this.#store.scan(from, to, (key) => {
-      if (left === 0) next = key;
-      return left-- > 0;
+      if (remaining === 0) next = key;
+      return remaining-- > 0;
     });
     return next;
   }

@@ -31,8 +31,8 @@ export class MemoryStore<Value> implements OrderedStore<Value> {
     const chunk = this.#chunks[this.#findChunk(key)];
     if (chunk === undefined) return undefined;
     const at = lowerBound(chunk.keys, key);
-    const found = chunk.keys[at];
-    return found !== undefined && compareBytes(found, key) === 0 ? chunk.values[at] : undefined;
+    const foundKey = chunk.keys[at];
+    return foundKey !== undefined && compareBytes(foundKey, key) === 0 ? chunk.values[at] : undefined;
   }
 
   put(key: Uint8Array, value: Value): void {
@@ -55,8 +55,8 @@ export class MemoryStore<Value> implements OrderedStore<Value> {
     const chunk = this.#ownChunk(index);
     const last = chunk.keys.length - 1;
     const at = compareBytes(chunk.keys[last] as Uint8Array, key) < 0 ? last + 1 : lowerBound(chunk.keys, key);
-    const found = chunk.keys[at];
-    if (found !== undefined && compareBytes(found, key) === 0) {
+    const foundKey = chunk.keys[at];
+    if (foundKey !== undefined && compareBytes(foundKey, key) === 0) {
       chunk.values[at] = change(chunk.values[at]);
       return;
     }
@@ -72,14 +72,14 @@ export class MemoryStore<Value> implements OrderedStore<Value> {
     const chunk = this.#chunks[index];
     if (chunk === undefined) return false;
     const at = lowerBound(chunk.keys, key);
-    const found = chunk.keys[at];
-    if (found === undefined || compareBytes(found, key) !== 0) return false;
-    const owned = this.#ownChunk(index);
-    owned.keys.splice(at, 1);
-    owned.values.splice(at, 1);
+    const foundKey = chunk.keys[at];
+    if (foundKey === undefined || compareBytes(foundKey, key) !== 0) return false;
+    const writableChunk = this.#ownChunk(index);
+    writableChunk.keys.splice(at, 1);
+    writableChunk.values.splice(at, 1);
     this.#size--;
-    if (owned.keys.length === 0) this.#chunks.splice(index, 1);
-    else if (owned.keys.length < CHUNK_KEYS / 4) this.#merge(index);
+    if (writableChunk.keys.length === 0) this.#chunks.splice(index, 1);
+    else if (writableChunk.keys.length < CHUNK_KEYS / 4) this.#merge(index);
     return true;
   }
 
@@ -251,17 +251,17 @@ interface Position {
 class ChunkCursor<Value> implements StoreCursor<Value> {
   readonly #chunks: readonly Chunk<Value>[];
   readonly #step: 1 | -1;
-  readonly #within: (key: Uint8Array) => boolean;
+  readonly #isWithinRange: (key: Uint8Array) => boolean;
   #chunk: number;
-  #at: number;
+  #position: number;
   #key: Uint8Array | null = null;
 
   constructor(chunks: readonly Chunk<Value>[], start: Position, step: 1 | -1, within: (key: Uint8Array) => boolean) {
     this.#chunks = chunks;
     this.#step = step;
-    this.#within = within;
+    this.#isWithinRange = within;
     this.#chunk = start.chunk;
-    this.#at = start.at;
+    this.#position = start.at;
     this.#normalize();
   }
 
@@ -271,25 +271,25 @@ class ChunkCursor<Value> implements StoreCursor<Value> {
 
   get value(): Value {
     assert(this.#key !== null, 'the cursor has an entry');
-    return this.#chunks[this.#chunk]?.values[this.#at] as Value;
+    return this.#chunks[this.#chunk]?.values[this.#position] as Value;
   }
 
   next(): void {
     assert(this.#key !== null, 'the cursor has not passed the last entry');
-    this.#at += this.#step;
+    this.#position += this.#step;
     this.#normalize();
   }
 
   /** Moves to the adjacent chunk if the position has left the current one, and updates the current key. */
   #normalize(): void {
     const keys = this.#chunks[this.#chunk]?.keys ?? [];
-    if (this.#at >= keys.length || this.#at < 0) {
+    if (this.#position >= keys.length || this.#position < 0) {
       this.#chunk += this.#step;
       const length = this.#chunks[this.#chunk]?.keys.length ?? 0;
-      this.#at = this.#step === 1 ? 0 : length - 1;
+      this.#position = this.#step === 1 ? 0 : length - 1;
     }
-    const key = this.#chunks[this.#chunk]?.keys[this.#at] ?? null;
-    this.#key = key !== null && this.#within(key) ? key : null;
+    const key = this.#chunks[this.#chunk]?.keys[this.#position] ?? null;
+    this.#key = key !== null && this.#isWithinRange(key) ? key : null;
   }
 }
 

@@ -125,7 +125,7 @@ export function readBatch(bytes: Uint8Array, segment: number, offset: number, ru
 }
 
 /**
- * Searches for proof that the damaged `damagedOffset` had been synced: a later batch whose `synced` position is beyond it.
+ * Searches for proof that `damagedOffset` had been synced: a later batch whose `synced` position is beyond it.
  * Returns that batch's offset, or null. Lengths after the damage cannot be trusted, so the search tries every byte.
  */
 export function findDurabilityProof(bytes: Uint8Array, segment: number, damagedOffset: number): number | null {

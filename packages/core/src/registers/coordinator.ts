@@ -55,7 +55,7 @@ export class Coordinator extends Archived {
     this.#ranges = new StrongRanges(context, {
       ask: (range) => this.#startQueryPhase(range),
       readKey: (range, newest) => this.#readRangeKey(range, newest),
-      isMajority: (range, agreeing) => this.#isMajority(range, agreeing),
+      isMajority: (range, agreeingCount) => this.#isMajority(range, agreeingCount),
       answer: (range, entries, more, reached) => this.#respondToRange(range, entries, more, reached),
     });
   }
@@ -316,10 +316,10 @@ export class Coordinator extends Archived {
     operation.replies.push(reply);
   }
 
-  #isMajority({ replies }: Operation, agreeing: number): boolean {
+  #isMajority({ replies }: Operation, agreeingCount: number): boolean {
     const { rules, voters, ownVote } = this.#context;
     const hintedCount = rules.countsHints ? this.#antiEntropy.away().length : 0;
-    return agreeing + hintedCount >= rules.majority(voters.length, replies.length + ownVote);
+    return agreeingCount + hintedCount >= rules.majority(voters.length, replies.length + ownVote);
   }
 
   #countQueryReplies(operation: Operation): void {
@@ -334,12 +334,12 @@ export class Coordinator extends Archived {
       const floor = votes.reduce<Tag | null>((highest, { floor: tag }) => laterTag(highest, tag), null);
       return this.#chooseTag(operation, request, floor);
     }
-    const own = store.newest(request.key);
+    const localVersion = store.newest(request.key);
     const received = votes.map(({ version }) => (version === null || store.wasCollected(version) ? null : version));
-    const found = [own, ...received];
+    const found = [localVersion, ...received];
     const newest = found.reduce((a, b) => laterVersion(rules, a, b));
-    const agreeing = found.slice(1 - ownVote).filter((version) => isSameVersion(rules, version, newest)).length;
-    if (!rules.writesBack || this.#isMajority(operation, agreeing)) {
+    const agreeingCount = found.slice(1 - ownVote).filter((version) => isSameVersion(rules, version, newest)).length;
+    if (!rules.writesBack || this.#isMajority(operation, agreeingCount)) {
       return this.#respondToRead(operation, newest, participantIds(this.#context, votes));
     }
     this.#context.counters.readRepairs++;
@@ -378,9 +378,9 @@ export class Coordinator extends Archived {
    */
   #retryWrite(operation: Operation, { key, value }: Extract<RegisterRequest, { type: 'write' }>, tag: Tag): void {
     const { store, rules } = this.#context;
-    const known = store.durable(key);
-    if (known !== null && rules.compare(known.tag, tag) >= 0) return this.#store(operation, known);
-    if (known === null && rules.compare(tag, store.collectedThrough) <= 0) {
+    const localVersion = store.durable(key);
+    if (localVersion !== null && rules.compare(localVersion.tag, tag) >= 0) return this.#store(operation, localVersion);
+    if (localVersion === null && rules.compare(tag, store.collectedThrough) <= 0) {
       this.#operations.delete(operation.number);
       return this.#context.answer(operation.id, { type: 'Unknown', code: 'TooLate', reached: [], tag });
     }
@@ -426,8 +426,8 @@ export class Coordinator extends Archived {
     }
     const newer = this.#findNewerVersion(version, votes);
     if (newer !== null) return this.#storeNewer(operation, newer);
-    const confirming = rules.confirms ? votes.filter((vote) => vote.version === null).length : votes.length;
-    if (!logged || !this.#isMajority(operation, confirming + ownVote)) return;
+    const confirmingCount = rules.confirms ? votes.filter((vote) => vote.version === null).length : votes.length;
+    if (!logged || !this.#isMajority(operation, confirmingCount + ownVote)) return;
     this.#respondToRead(operation, version, participantIds(this.#context, votes));
   }
 

@@ -90,12 +90,12 @@ export class Feed extends Archived {
 function slotVersions(slot: Slot | null): Version[] {
   if (slot === null) return [];
   const { newest, visible, siblings, visibleSiblings } = slot;
-  const all = [...visibleFirst(visibleSiblings, siblings), visible === newest ? null : visible, newest];
-  return all.filter((version) => version !== null);
+  const versions = [...visibleFirst(visibleSiblings, siblings), visible === newest ? null : visible, newest];
+  return versions.filter((version) => version !== null);
 }
 
-function visibleFirst(visible: Siblings, all: Siblings): Version[] {
-  return [...visible, ...all.filter((version) => !visible.includes(version))];
+function visibleFirst(visible: Siblings, versions: Siblings): Version[] {
+  return [...visible, ...versions.filter((version) => !visible.includes(version))];
 }
 
 // ── checkpoints ───────────────────────────────────────────────────────────────────────────────────────────
@@ -126,7 +126,7 @@ export class Checkpoint extends Archived {
   /** The old contents of keys that changed before the checkpoint read them. */
   #preimages: KeyState[] = [];
   /** The next position to read, and the position where the feed ended when the checkpoint started. */
-  #at = 0;
+  #position = 0;
   #end: number;
 
   constructor(metadata: StoreMetadata | null, uncovered: readonly Version[], end: number) {
@@ -141,24 +141,24 @@ export class Checkpoint extends Archived {
    * changes or is removed.
    */
   keep(at: number, held: KeyState): void {
-    if (at >= this.#at && at < this.#end) this.#preimages.push(copyKeyState(held));
+    if (at >= this.#position && at < this.#end) this.#preimages.push(copyKeyState(held));
   }
 
   /** Must be called just before the feed removes its outdated positions. */
   onFeedCompacted(feed: Feed): void {
-    let [before, inside] = [0, 0];
+    let [readCount, unreadCount] = [0, 0];
     for (let at = 0; at < this.#end; at++) {
       if (feed.slotAt(at) === null) continue;
-      if (at < this.#at) before++;
-      else inside++;
+      if (at < this.#position) readCount++;
+      else unreadCount++;
     }
-    this.#at = before;
-    this.#end = before + inside;
+    this.#position = readCount;
+    this.#end = readCount + unreadCount;
   }
 
   get isRead(): boolean {
     const isAllRead =
-      this.#awaitingIndex >= this.#awaitingDependencies.length && this.#preimages.length === 0 && this.#at >= this.#end;
+      this.#awaitingIndex >= this.#awaitingDependencies.length && this.#preimages.length === 0 && this.#position >= this.#end;
     return this.#metadata === null && isAllRead;
   }
 
@@ -174,8 +174,8 @@ export class Checkpoint extends Archived {
       uncovered.push(version);
       remainingBytes -= sizeOfVersion(version);
     }
-    while (remainingBytes > 0 && (this.#preimages.length > 0 || this.#at < this.#end)) {
-      const next = this.#preimages.pop() ?? feed.slotAt(this.#at++);
+    while (remainingBytes > 0 && (this.#preimages.length > 0 || this.#position < this.#end)) {
+      const next = this.#preimages.pop() ?? feed.slotAt(this.#position++);
       remainingBytes -= POSITION_BYTES;
       if (next === null) continue;
       held.push(copyKeyState(next));
@@ -189,7 +189,7 @@ export class Checkpoint extends Archived {
     this.#awaitingDependencies = field(list(VERSION), this.#awaitingDependencies.slice(this.#awaitingIndex));
     this.#awaitingIndex = 0;
     this.#preimages = field(list(KEY_STATE), this.#preimages);
-    this.#at = field(varint, this.#at);
+    this.#position = field(varint, this.#position);
     this.#end = field(varint, this.#end);
   }
 }
@@ -202,6 +202,6 @@ function copyKeyState({ newest, visible, siblings, visibleSiblings }: KeyState):
 }
 
 function collectVersions({ newest, visible, siblings, visibleSiblings }: KeyState): Set<Version> {
-  const all = [newest, visible, ...siblings, ...visibleSiblings];
-  return new Set(all.filter((version) => version !== null));
+  const versions = [newest, visible, ...siblings, ...visibleSiblings];
+  return new Set(versions.filter((version) => version !== null));
 }

@@ -208,20 +208,20 @@ export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Re
     const replica = this.#replica;
     if (!replica.isCheckpointing) {
       // Nothing is being written, so the store matches the log up to this entry.
-      const at = this.#scheduler.isDue ? this.journal.written : 0;
-      if (at === 0) return;
-      this.#checkpoint.at = at;
+      const coveredIndex = this.#scheduler.isDue ? this.journal.written : 0;
+      if (coveredIndex === 0) return;
+      this.#checkpoint.at = coveredIndex;
       replica.beginCheckpoint();
       this.#scheduler.onBegun(this.journal.waitingBytes);
     }
-    const { at } = this.#checkpoint;
+    const { at: coveredIndex } = this.#checkpoint;
     const { isLast, ...piece } = replica.readCheckpoint(this.#scheduler.pieceBytes);
-    const command = encodeRegisterRecord({ type: 'checkpoint', at, ...piece });
+    const command = encodeRegisterRecord({ type: 'checkpoint', at: coveredIndex, ...piece });
     this.journal.append(command);
     this.#scheduler.onPiece(command.length);
     const { finishesCheckpoints } = this.#options.rules ?? REGISTER_RULES;
     if (finishesCheckpoints ? !isLast : piece.standing === null) return;
-    this.journal.beginAfter(at);
+    this.journal.beginAfter(coveredIndex);
     this.#checkpoint.count++;
     this.#scheduler.onNamed();
   }

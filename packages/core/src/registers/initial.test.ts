@@ -128,10 +128,10 @@ describe('initial values', () => {
   });
 
   it('have a size limit, so that they fit into one log record (REG17)', () => {
-    const big = new Map(Array.from({ length: 5 }, (_, i) => [`${i}`, new Uint8Array(1_000_000)]));
-    const many = new Map(Array.from({ length: MAX_INITIAL_KEYS + 1 }, (_, i) => [`${i}`, utf8('')]));
+    const oversized = new Map(Array.from({ length: 5 }, (_, i) => [`${i}`, new Uint8Array(1_000_000)]));
+    const tooManyKeys = new Map(Array.from({ length: MAX_INITIAL_KEYS + 1 }, (_, i) => [`${i}`, utf8('')]));
     expect(5 * 1_000_000).toBeGreaterThan(MAX_INITIAL_BYTES);
-    for (const initial of [big, many]) {
+    for (const initial of [oversized, tooManyKeys]) {
       expect(() => createCluster({ initial })).toThrow(expect.objectContaining({ code: 'InvalidInitialData' }));
     }
   });

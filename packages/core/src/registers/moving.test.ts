@@ -11,16 +11,16 @@ describe('during membership changes, the registers', () => {
     cluster.later(cluster.write(3, 'eventual', 'c', 'eventual'));
     cluster.later(cluster.write(3, 'gone', 'd', 'eventual'));
     cluster.later(cluster.write(1, 'gone', null, 'strong'));
-    for (const [old, next] of [
+    for (const [oldMember, next] of [
       [1, 4],
       [2, 5],
       [3, 6],
     ] as const) {
-      const voters = cluster.replica(old).status().membership.voters;
+      const voters = cluster.replica(oldMember).status().membership.voters;
       cluster.move(voters, { learners: [next] });
       cluster.run(SECOND);
-      cluster.move([...voters.filter((id) => id !== old), next]);
-      cluster.crash(old);
+      cluster.move([...voters.filter((id) => id !== oldMember), next]);
+      cluster.crash(oldMember);
       cluster.run(5 * SECOND);
       expect(cluster.replica(next).status()).toMatchObject({ joined: true });
     }
@@ -135,9 +135,9 @@ describe('during membership changes, the registers', () => {
     cluster.move([1, 2, 4], { learners: [3] });
     cluster.run(5 * SECOND);
     expect(cluster.replica(2).status().joined).toBe(false);
-    const before = cluster.cut;
+    const previousCut = cluster.cut;
     cluster.cut = (from, to, message) =>
-      before(from, to, message) || ((to === 2 || to === 3) && isVersion(message.type));
+      previousCut(from, to, message) || ((to === 2 || to === 3) && isVersion(message.type));
     expect(cluster.later(cluster.write(4, 'x', 'a', 'strong'))).toBe('written at strong');
     cluster.wipe(1);
     cluster.cut = (from, to) => from === 4 || to === 4;

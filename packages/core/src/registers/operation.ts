@@ -115,14 +115,14 @@ export const OPERATION = record<Operation>({
  */
 export function countableReplies(context: RegistersContext, { replies }: Operation): readonly Reply[] {
   const { rules, members, voters } = context;
-  const own = context.bindings();
+  const localBindings = context.bindings();
   return replies.filter(({ member, directory, votes }) => {
     if (!voters.includes(member) || (rules.joinsFirst && !votes)) return false;
     if (!rules.knowsGoneDirectories) return true;
     const position = members.indexOf(member);
-    return [own, ...replies.map(({ bindings }) => bindings)].every((bindings) => {
-      const known = bindings[position] ?? 0;
-      return known === 0 || known === directory;
+    return [localBindings, ...replies.map(({ bindings }) => bindings)].every((bindings) => {
+      const boundDirectory = bindings[position] ?? 0;
+      return boundDirectory === 0 || boundDirectory === directory;
     });
   });
 }

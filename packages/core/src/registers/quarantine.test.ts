@@ -117,13 +117,13 @@ describe('the comparison of wall clocks', () => {
 
   it('ignores a delayed response to an earlier probe (REG10)', () => {
     const clockSkew = new ClockSkewMonitor({ majority: 2, maxDriftMs: 500 });
-    const at = (ms: number) => ({ monotonicUs: ms * 1_000, wallMs: 1_000_000 + ms });
+    const timeAt = (ms: number) => ({ monotonicUs: ms * 1_000, wallMs: 1_000_000 + ms });
     for (const peer of [2, 3]) {
-      clockSkew.onAsked(peer, at(0));
-      clockSkew.onAsked(peer, at(30_000));
-      clockSkew.onAnswered(peer, at(0).wallMs, at(1).wallMs, at(30_001));
+      clockSkew.onAsked(peer, timeAt(0));
+      clockSkew.onAsked(peer, timeAt(30_000));
+      clockSkew.onAnswered(peer, timeAt(0).wallMs, timeAt(1).wallMs, timeAt(30_001));
     }
-    expect(clockSkew.stateAt(at(30_001))).toBe('trusted');
+    expect(clockSkew.stateAt(timeAt(30_001))).toBe('trusted');
   });
 
   it('never distrusts a clock within the limit because of slow messages (REG10)', () => {
@@ -135,16 +135,16 @@ describe('the comparison of wall clocks', () => {
     fc.assert(
       fc.property(fc.array(exchange, { minLength: 2, maxLength: 4 }), (exchanges) => {
         const clockSkew = new ClockSkewMonitor({ majority: 2, maxDriftMs: 500 });
-        const at = (ms: number) => ({ monotonicUs: ms * 1_000, wallMs: 1_000_000 + ms });
+        const timeAt = (ms: number) => ({ monotonicUs: ms * 1_000, wallMs: 1_000_000 + ms });
         let nowMs = 0;
         for (const [peer, { thereMs: outboundMs, backMs, skewMs }] of exchanges.entries()) {
-          clockSkew.onAsked(peer, at(nowMs));
-          const askedMs = at(nowMs).wallMs;
-          const theirsMs = at(nowMs + outboundMs).wallMs + skewMs;
+          clockSkew.onAsked(peer, timeAt(nowMs));
+          const askedMs = timeAt(nowMs).wallMs;
+          const peerWallMs = timeAt(nowMs + outboundMs).wallMs + skewMs;
           nowMs += outboundMs + backMs;
-          clockSkew.onAnswered(peer, askedMs, theirsMs, at(nowMs));
+          clockSkew.onAnswered(peer, askedMs, peerWallMs, timeAt(nowMs));
         }
-        expect(clockSkew.stateAt(at(nowMs))).toBe('trusted');
+        expect(clockSkew.stateAt(timeAt(nowMs))).toBe('trusted');
       }),
     );
   });

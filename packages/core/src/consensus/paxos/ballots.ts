@@ -6,7 +6,8 @@
  *   from S on  member m owns S + m and every PERIOD-th ballot after it, whatever the membership.
  *
  * A cluster begins with the lower ballots, which the first release also uses, and changes its membership only in
- * stable ones. So a member that knows of a change has promised a stable ballot, and its own next ballot is higher still.
+ * fixed-owner ballots (from S on). So a member that knows of a change has promised such a ballot, and its own next
+ * ballot is higher still.
  */
 import { assert, defined } from '../../base/assert.ts';
 

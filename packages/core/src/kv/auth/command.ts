@@ -86,13 +86,13 @@ export function writeCommand(writer: ByteWriter, command: AuthCommand): void {
 
 /** Throws `MalformedBytes` if the command cannot be decoded. */
 export function readCommand(reader: ByteReader): AuthCommand {
-  const found = COMMANDS[reader.u8()];
-  if (found === undefined)
+  const definition = COMMANDS[reader.u8()];
+  if (definition === undefined)
     throw new PolderError(
       'MalformedBytes',
       'A command about users is unknown. Another version of Polder may have written it.',
     );
-  const [name, ...fields] = found;
+  const [name, ...fields] = definition;
   return Object.fromEntries([
     ['do', name],
     ...fields.map((field) => [field, FIELDS[field].decode(reader)]),

@@ -15,13 +15,13 @@ type Position = Pick<Entry, 'index' | 'term'>;
 
 const NOT_FOUND: KvResult = { type: 'error', code: 'leaseNotFound' };
 
-export function executeLease(state: State, request: LeaseRequest, at: Position): KvResult {
+export function executeLease(state: State, request: LeaseRequest, position: Position): KvResult {
   const { leases, store } = state;
   switch (request.type) {
     case 'leaseGrant':
-      return grant(state, request, at);
+      return grant(state, request, position);
     case 'leaseRevoke':
-      return revoke(state, request, at);
+      return revoke(state, request, position);
     case 'leaseGet': {
       const lease = leases.get(request.id);
       if (lease === undefined) return NOT_FOUND;
@@ -36,16 +36,16 @@ export function executeLease(state: State, request: LeaseRequest, at: Position):
   }
 }
 
-function grant({ store, leases }: State, { id, ttlSeconds }: LeaseGrantRequest, at: Position): KvResult {
+function grant({ store, leases }: State, { id, ttlSeconds }: LeaseGrantRequest, position: Position): KvResult {
   if (leases.get(id) !== undefined) return { type: 'error', code: 'leaseExists' };
-  const lease = { id, ttlSeconds, grantedAt: at.index };
+  const lease = { id, ttlSeconds, grantedAt: position.index };
   leases.add(lease);
   return { type: 'ok', response: { type: 'leaseGrant', header: { revision: store.revision }, lease } };
 }
 
-function revoke(state: State, request: LeaseRevokeRequest, at: Position): KvResult {
+function revoke(state: State, request: LeaseRevokeRequest, position: Position): KvResult {
   const { store, leases } = state;
-  if (leaseToRevoke(state, request, at) === undefined) return NOT_FOUND;
+  if (leaseToRevoke(state, request, position) === undefined) return NOT_FOUND;
   for (const key of leases.keysOf(request.id)) {
     store.delete(store.existing(key));
     leases.moveKey(key, request.id, NO_LEASE);
@@ -54,9 +54,9 @@ function revoke(state: State, request: LeaseRevokeRequest, at: Position): KvResu
 }
 
 /** Returns the lease that the request revokes, or undefined if it does not exist or the expiry is no longer valid. */
-export function leaseToRevoke({ leases }: State, { id, expired }: LeaseRevokeRequest, at: Position): Lease | undefined {
+export function leaseToRevoke({ leases }: State, { id, expired }: LeaseRevokeRequest, position: Position): Lease | undefined {
   const lease = leases.get(id);
-  return lease === undefined || (expired !== undefined && !isExpiryValid(expired, lease, at)) ? undefined : lease;
+  return lease === undefined || (expired !== undefined && !isExpiryValid(expired, lease, position)) ? undefined : lease;
 }
 
 /** Removes a lease whose keys have already been deleted. */
@@ -75,7 +75,7 @@ export function endLease({ store, leases }: State, { id, expired }: LeaseRevokeR
 function isExpiryValid(
   { grantedAt, term }: NonNullable<LeaseRevokeRequest['expired']>,
   lease: Lease,
-  at: Position,
+  position: Position,
 ): boolean {
-  return grantedAt === lease.grantedAt && term === at.term;
+  return grantedAt === lease.grantedAt && term === position.term;
 }

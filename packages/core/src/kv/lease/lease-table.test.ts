@@ -9,23 +9,23 @@ const letter = (n: number): Uint8Array => utf8(String.fromCharCode(97 + n));
 
 test('hasKeysOnlyIn tells whether a set of key intervals contains all keys of a lease (AU7)', () => {
   let draws = 0;
-  const below = (bound: number): number => scaled(draw(7, 0, 0, draws++), bound);
-  const seen = { true: 0, false: 0 };
+  const randomBelow = (bound: number): number => scaled(draw(7, 0, 0, draws++), bound);
+  const outcomeCounts = { true: 0, false: 0 };
   for (let round = 0; round < 300; round++) {
     const table = new LeaseTable(leaseStoresInMemory());
-    for (let i = below(4); i >= 0; i--) table.moveKey(letter(below(12)), NO_LEASE, BigInt(-1 + below(3)));
+    for (let i = randomBelow(4); i >= 0; i--) table.moveKey(letter(randomBelow(12)), NO_LEASE, BigInt(-1 + randomBelow(3)));
     const keys = new KeyIntervals();
-    for (let i = below(4); i >= 0; i--) {
-      const from = below(12);
-      keys.add(letter(from), below(4) === 0 ? null : letter(from + below(6)));
+    for (let i = randomBelow(4); i >= 0; i--) {
+      const from = randomBelow(12);
+      keys.add(letter(from), randomBelow(4) === 0 ? null : letter(from + randomBelow(6)));
     }
     for (const lease of [-1n, 1n, 2n]) {
       const expected = table.keysOf(lease).every((key) => keys.has(key));
       expect(table.hasKeysOnlyIn(keys, lease), `round ${round}`).toBe(expected);
-      seen[`${expected}`]++;
+      outcomeCounts[`${expected}`]++;
     }
   }
-  expect(Math.min(seen.true, seen.false)).toBeGreaterThan(50);
+  expect(Math.min(outcomeCounts.true, outcomeCounts.false)).toBeGreaterThan(50);
 });
 
 test('hasKeysOnlyIn scans only a few keys of a large lease', () => {

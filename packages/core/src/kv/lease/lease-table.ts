@@ -163,9 +163,9 @@ function leasedKey(id: LeaseId, key: Uint8Array): Uint8Array {
 /** Returns the lowest key above all keys that start with `prefix`, or null if there is none. */
 function prefixEnd(prefix: Uint8Array): Uint8Array | null {
   const end = prefix.slice();
-  for (let at = end.length - 1; at >= 0; at--) {
-    end[at] = ((end[at] as number) + 1) & 0xff;
-    if (end[at] !== 0) return end;
+  for (let index = end.length - 1; index >= 0; index--) {
+    end[index] = ((end[index] as number) + 1) & 0xff;
+    if (end[index] !== 0) return end;
   }
   return null;
 }

@@ -26,7 +26,7 @@ export function leaseIdBytes(id: LeaseId): Uint8Array {
 }
 
 export function decodeLeaseId(bytes: Uint8Array): LeaseId {
-  for (let at = 0; at < LEASE_ID_BYTES; at++) ID_BYTES[at] = bytes[at] as number;
+  for (let index = 0; index < LEASE_ID_BYTES; index++) ID_BYTES[index] = bytes[index] as number;
   return ID_VIEW.getBigInt64(0);
 }
 

@@ -216,7 +216,7 @@ test('leases and their keys are always the same as in a simple model, even after
       expect(subject.machine.leaseCount()).toBe(leases.size);
       for (const key of ['a', 'b', 'a\0', 'c']) expect(getLease(key)).toBe(keys.get(key));
       for (const id of [1n, A, B, -1n]) {
-        const expected = [...keys].filter(([, putIfLeaseIs]) => putIfLeaseIs === id).map(([key]) => key);
+        const expected = [...keys].filter(([, leaseId]) => leaseId === id).map(([key]) => key);
         expect(getKeys(id)).toEqual(leases.has(id) ? expected.sort() : null);
       }
     }),

@@ -3,7 +3,7 @@ import { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import { decodeKvRequest, encodeKvRequest } from '../codec.ts';
 import type { KvRequest } from '../request.ts';
 import { KvStateMachine } from '../state-machine.ts';
-import { Lessor, REVOCATIONS_MAX } from './lessor.ts';
+import { Lessor, MAX_REVOCATIONS } from './lessor.ts';
 
 const SECOND = 1_000_000;
 const LEADER = { role: 'leader', term: 3 } as const;
@@ -86,8 +86,8 @@ describe('a lessor', () => {
 
   test('limits the number of revocations per check (LE8)', () => {
     tick(0);
-    for (let id = 1; id <= REVOCATIONS_MAX + 1; id++) grant(0, BigInt(id), 2);
-    expect(tick(2 * SECOND)).toHaveLength(REVOCATIONS_MAX);
+    for (let id = 1; id <= MAX_REVOCATIONS + 1; id++) grant(0, BigInt(id), 2);
+    expect(tick(2 * SECOND)).toHaveLength(MAX_REVOCATIONS);
     expect(tick(2 * SECOND + 1)).toEqual([]);
     expect(lessor.dueUs).toBe(2.5 * SECOND);
     expect(tick(2.5 * SECOND)).toHaveLength(1);

@@ -36,7 +36,7 @@ const CHECK_INTERVAL_US = 500_000;
 /** Minimum time between the end of a stall and the next check. */
 const POST_STALL_DELAY_US = 100_000;
 /** Maximum number of revocations per check, so that many expired leases do not delay other requests. */
-export const REVOCATIONS_MAX = 500;
+export const MAX_REVOCATIONS = 500;
 /** Delay before a revocation that has had no effect is assumed lost and proposed again. */
 const RETRY_US = 3_000_000;
 
@@ -148,9 +148,9 @@ export class Lessor extends Archived implements Timekeeper<KvResult, KvRequest, 
     this.#leases = new Map();
     this.#nextCheckUs = NEVER;
     if (term === 0) return;
-    const found = state.query({ type: 'leaseList' });
-    assert(found.type === 'ok' && found.response.type === 'leaseList', 'a list is answered with a list');
-    for (const lease of found.response.leases) this.#start(nowUs, lease);
+    const result = state.query({ type: 'leaseList' });
+    assert(result.type === 'ok' && result.response.type === 'leaseList', 'a list is answered with a list');
+    for (const lease of result.response.leases) this.#start(nowUs, lease);
   }
 
   #start(nowUs: number, lease: Lease): void {
@@ -163,7 +163,7 @@ export class Lessor extends Archived implements Timekeeper<KvResult, KvRequest, 
     const commands: Uint8Array[] = [];
     let nextUs = NEVER;
     for (const timer of this.#leases.values()) {
-      if (timer.deadlineUs <= nowUs && commands.length < REVOCATIONS_MAX) {
+      if (timer.deadlineUs <= nowUs && commands.length < MAX_REVOCATIONS) {
         timer.hasExpired = true;
         timer.deadlineUs = nowUs + RETRY_US;
         commands.push(encodeKvRequest(this.#rules.revocation(timer.lease, this.#term)));
