@@ -10,8 +10,8 @@ export type Kind = (value: unknown, name: string) => string | null;
 /** A validator for each field of `Given`, so that adding a field without a validator fails to compile. */
 export type KindsOf<Given> = { readonly [Name in keyof Given]-?: Kind };
 
-export function kind(isValid: (value: unknown) => boolean, what: string): Kind {
-  return (value, name) => (isValid(value) ? null : `${name} must be ${what}, and is ${shown(value)}`);
+export function kind(isValid: (value: unknown) => boolean, description: string): Kind {
+  return (value, name) => (isValid(value) ? null : `${name} must be ${description}, and is ${shown(value)}`);
 }
 
 export const ANYTHING: Kind = () => null;
@@ -42,9 +42,9 @@ export function invalidArgument(problem: string, usage: string): PolderError {
   return new PolderError('InvalidArgument', `${problem}. Usage: ${usage}`);
 }
 
-/** Accepts any object that has these properties. `what` describes it in the error message. */
-export function objectWith(what: string, ...properties: readonly string[]): Kind {
-  return kind((value) => Object(value) === value && properties.every((name) => name in Object(value)), what);
+/** Accepts any object that has these properties. `description` describes it in the error message. */
+export function objectWith(description: string, ...properties: readonly string[]): Kind {
+  return kind((value) => Object(value) === value && properties.every((name) => name in Object(value)), description);
 }
 
 export function oneOf(...words: readonly string[]): Kind {
@@ -63,7 +63,7 @@ export function optional(other: Kind): Kind {
 export function listOf(each: Kind): Kind {
   return (value, name) => {
     if (!Array.isArray(value)) return `${name} must be a list, and is ${shown(value)}`;
-    return value.reduce<string | null>((problem, one, at) => problem ?? each(one, `${name}[${at}]`), null);
+    return value.reduce<string | null>((problem, one, index) => problem ?? each(one, `${name}[${index}]`), null);
   };
 }
 
@@ -110,7 +110,7 @@ export function nearestOf(given: string, known: readonly string[]): string | nul
 
 /** Returns how many letters must be inserted, deleted or replaced (Levenshtein distance). */
 function editDistance(one: string, other: string): number {
-  let row = Array.from({ length: other.length + 1 }, (_, at) => at);
+  let row = Array.from({ length: other.length + 1 }, (_, index) => index);
   for (let i = 1; i <= one.length; i++) {
     const next = [i];
     for (let j = 1; j <= other.length; j++) {

@@ -154,14 +154,14 @@ export class ByteWriter {
    */
   #tryAscii(value: string): boolean {
     this.#reserve(1 + value.length);
-    let at = this.#end;
-    this.#bytes[at++] = value.length;
+    let offset = this.#end;
+    this.#bytes[offset++] = value.length;
     for (let i = 0; i < value.length; i++) {
       const unit = value.charCodeAt(i);
       if (unit >= 0x80) return false;
-      this.#bytes[at++] = unit;
+      this.#bytes[offset++] = unit;
     }
-    this.#end = at;
+    this.#end = offset;
     return true;
   }
 
@@ -323,8 +323,8 @@ export class ByteReader {
     }
     this.#offset = to;
     const slot = hash & (NAME_CACHE_SIZE - 1);
-    const known = nameCache[slot] as string;
-    if (this.#matches(known, from, length)) return known;
+    const cached = nameCache[slot] as string;
+    if (this.#matches(cached, from, length)) return cached;
     const name = String.fromCharCode.apply(null, this.#bytes.subarray(from, to) as unknown as number[]);
     nameCache[slot] = name;
     return name;
@@ -358,7 +358,7 @@ export class ByteReader {
   }
 }
 
-function malformedError(what: string, cause?: unknown): PolderError {
-  const message = `A message ${what}. It is damaged, or another version of Polder wrote it.`;
+function malformedError(problem: string, cause?: unknown): PolderError {
+  const message = `A message ${problem}. It is damaged, or another version of Polder wrote it.`;
   return new PolderError('MalformedBytes', message, { cause });
 }

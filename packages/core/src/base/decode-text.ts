@@ -55,7 +55,7 @@ function detectEncoding(bytes: Uint8Array, start: string): 'utf-8' | 'utf-16le' 
   // In UTF-16 every other byte of an ASCII character is 0. UTF-8 text has no such bytes.
   const zeros = [0, 0];
   const sample = bytes.subarray(0, SAMPLE_BYTES);
-  for (const [at, byte] of sample.entries()) if (byte === 0) zeros[at % 2] = (zeros[at % 2] ?? 0) + 1;
+  for (const [index, byte] of sample.entries()) if (byte === 0) zeros[index % 2] = (zeros[index % 2] ?? 0) + 1;
   const [even = 0, odd = 0] = zeros;
   if (bytes.length % 2 !== 0 || Math.max(even, odd) < sample.length / 4) return 'utf-8';
   if (even > 0 && odd > 0) return 'utf-8';
@@ -72,14 +72,14 @@ function describeUtf8Error(bytes: Uint8Array): string {
 function firstBadLine(bytes: Uint8Array): number {
   const decoder = new TextDecoder('utf-8', { fatal: true });
   for (let line = 1, start = 0; ; line++) {
-    const found = bytes.indexOf(0x0a, start);
-    const end = found < 0 ? bytes.length : found;
+    const newlineIndex = bytes.indexOf(0x0a, start);
+    const end = newlineIndex < 0 ? bytes.length : newlineIndex;
     try {
       decoder.decode(bytes.subarray(start, end));
     } catch {
       return line;
     }
-    if (found < 0) return line;
+    if (newlineIndex < 0) return line;
     start = end + 1;
   }
 }
@@ -88,6 +88,6 @@ function hex(bytes: Uint8Array): string {
   return Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('');
 }
 
-function unreadableError(what: string): PolderError {
-  return new PolderError('UnreadableText', `the file ${what}`);
+function unreadableError(problem: string): PolderError {
+  return new PolderError('UnreadableText', `the file ${problem}`);
 }

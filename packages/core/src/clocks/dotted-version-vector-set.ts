@@ -84,8 +84,8 @@ export class DottedVersionVectorSet<Value> {
   includes(other: DottedVersionVectorSet<Value>): boolean {
     checkArgument(SET, other, 'other', 'set.includes(other)');
     return other.#entries.every(({ id, count, values }) => {
-      const own = this.#entry(id);
-      return own.count >= count && own.count - own.values.length >= count - values.length;
+      const ownEntry = this.#entry(id);
+      return ownEntry.count >= count && ownEntry.count - ownEntry.values.length >= count - values.length;
     });
   }
 
@@ -121,13 +121,13 @@ export class DottedVersionVectorSet<Value> {
     const size = reader.varint();
     checkMembers(size);
     const entries: Entry<Value>[] = [];
-    let last = '';
+    let previousId = '';
     for (let i = 0; i < size; i++) {
       const id = reader.string();
       checkMemberId(id);
       const count = reader.varint();
       const length = reader.varint();
-      if (id <= last || count === 0 || length > count) {
+      if (id <= previousId || count === 0 || length > count) {
         throw new PolderError(
           'MalformedClock',
           'a version set came with ids out of order or more values than dots: do not trust it',
@@ -136,7 +136,7 @@ export class DottedVersionVectorSet<Value> {
       if (length > MAX_SIBLINGS_PER_ID)
         throw new PolderError('SiblingLimit', `a set of ${length} values came: it is not read`);
       entries.push({ id, count, values: Array.from({ length }, readValue) });
-      last = id;
+      previousId = id;
     }
     return new DottedVersionVectorSet(entries);
   }

@@ -106,8 +106,8 @@ export class HybridClock {
     // Physical time itself cannot be too far ahead.
     if (physicalMs > latest.physicalMs) return this.#accept({ physicalMs, logical: 0 });
     const aheadMs = latest.physicalMs + (latest.logical === MAX_LOGICAL ? 1 : 0) - physicalMs;
-    const last = latest.physicalMs === MAX_PHYSICAL_MS && latest.logical === MAX_LOGICAL;
-    if (aheadMs > this.#maxDriftMs || last) return { type: 'drift', aheadMs, maxDriftMs: this.#maxDriftMs };
+    const isMaxTime = latest.physicalMs === MAX_PHYSICAL_MS && latest.logical === MAX_LOGICAL;
+    if (aheadMs > this.#maxDriftMs || isMaxTime) return { type: 'drift', aheadMs, maxDriftMs: this.#maxDriftMs };
     return this.#accept(successorOf(latest));
   }
 

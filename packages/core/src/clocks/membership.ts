@@ -33,9 +33,9 @@ export class Membership {
     let high = ids.length;
     while (low < high) {
       const middle = (low + high) >>> 1;
-      const found = ids[middle] as string;
-      if (found === id) return middle;
-      if (found < id) low = middle + 1;
+      const middleId = ids[middle] as string;
+      if (middleId === id) return middle;
+      if (middleId < id) low = middle + 1;
       else high = middle;
     }
     return ~low;

@@ -223,11 +223,11 @@ export class VectorClock {
   /** Fast path for when this clock has all members of the other, as is common after a join. Otherwise returns null. */
   #tryMergeSubset(smaller: VectorClock): VectorClock | null {
     const ids = this.#membership.ids;
-    const wanted = smaller.#membership.ids;
+    const subsetIds = smaller.#membership.ids;
     let counts: number[] | null = null;
     let slot = 0;
-    for (let i = 0; i < wanted.length; i++, slot++) {
-      while (ids[slot] !== wanted[i]) if (++slot >= ids.length) return null;
+    for (let i = 0; i < subsetIds.length; i++, slot++) {
+      while (ids[slot] !== subsetIds[i]) if (++slot >= ids.length) return null;
       const count = smaller.counts[i] as number;
       if (count <= (this.slotCounts[slot] as number)) continue;
       counts ??= this.slotCounts.slice();
@@ -280,6 +280,6 @@ function checkCount(id: string, count: unknown): void {
   throw malformedClockError(`gives ${JSON.stringify(id)} a count that is no integer from 0 to 2^53 − 1`);
 }
 
-function malformedClockError(what: string): PolderError {
-  return new PolderError('MalformedClock', `the vector clock ${what}: ask its sender for {"id": count, …}`);
+function malformedClockError(problem: string): PolderError {
+  return new PolderError('MalformedClock', `the vector clock ${problem}: ask its sender for {"id": count, …}`);
 }

@@ -71,10 +71,10 @@ export abstract class Bench<Message extends Typed> {
 
   /** Returns the effects of this event and of the flush that ends its batch. */
   step(event: ReplicaEvent<Message>): Effect<Message>[] {
-    const before = this.effects.length;
+    const previousEffectCount = this.effects.length;
     this.#replica.step(this.nowUs, event);
     this.#replica.step(this.nowUs, { type: 'flush' });
-    return this.effects.slice(before);
+    return this.effects.slice(previousEffectCount);
   }
 
   /** `cluster` is the sender's cluster id. Earlier releases send none. */

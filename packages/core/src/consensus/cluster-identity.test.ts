@@ -103,11 +103,11 @@ describe.each([
 
   it('assigns an id to a legacy single-member cluster, and then rejects legacy leaders (RI36, PI22)', () => {
     const legacyId = 2 ** 48 - 1;
-    const [alone, together] = [[1], [1, 2, 3]].map((members) =>
+    const [singleMember, multiMember] = [[1], [1, 2, 3]].map((members) =>
       start({ directories: new Map(BINDINGS), entries: [bootstrapEntry(members, 2)] }),
     ) as [Subject, Subject];
-    for (const subject of [alone, together]) subject.claim(2, 9, [], legacyId);
-    expect([alone.bench.status().leader, together.bench.status().leader]).toEqual([0, 2]);
+    for (const subject of [singleMember, multiMember]) subject.claim(2, 9, [], legacyId);
+    expect([singleMember.bench.status().leader, multiMember.bench.status().leader]).toEqual([0, 2]);
   });
 
   it('adopts the id of a cluster bootstrapped with the same list, and persists it first (RI36, PI22)', () => {

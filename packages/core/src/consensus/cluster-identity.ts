@@ -251,9 +251,9 @@ export function areDifferentClusters(one: number, other: number): boolean {
 
 /** Returns the warning about a peer that belongs to a different cluster. */
 export function describeOtherCluster(from: number): string {
-  const why = `There are two clusters with this name: member ${from} belongs to the other one. They ignore each other, and both keep their data.`;
-  const how =
+  const problem = `There are two clusters with this name: member ${from} belongs to the other one. They ignore each other, and both keep their data.`;
+  const advice =
     'Decide which one to keep. Copy what you need from the other one, then start its members on empty data directories and add them with ' +
     '"polder member add". Or move one of the clusters to another name, with "polder snapshot save" and "polder snapshot restore".';
-  return `${why} ${how}`;
+  return `${problem} ${advice}`;
 }

@@ -149,7 +149,7 @@ export function list<T>(item: Codec<T>, maxLength: number = Number.POSITIVE_INFI
 export function converted<Value, Encoded>(
   codec: Codec<Encoded>,
   write: (value: Value) => Encoded,
-  read: (codec: Encoded) => Value,
+  read: (encoded: Encoded) => Value,
 ): Codec<Value> {
   return {
     encode: (writer, value) => codec.encode(writer, write(value)),
@@ -157,13 +157,13 @@ export function converted<Value, Encoded>(
   };
 }
 
-export function pair<First, Second>(firstTag: Codec<First>, second: Codec<Second>): Codec<[First, Second]> {
+export function pair<First, Second>(first: Codec<First>, second: Codec<Second>): Codec<[First, Second]> {
   return {
     encode: (writer, [one, other]) => {
-      firstTag.encode(writer, one);
+      first.encode(writer, one);
       second.encode(writer, other);
     },
-    decode: (reader) => [firstTag.decode(reader), second.decode(reader)],
+    decode: (reader) => [first.decode(reader), second.decode(reader)],
   };
 }
 
@@ -230,7 +230,7 @@ export interface MessageCodec<Message extends { readonly type: string }> extends
   /** Returns a codec for one message type. It rejects other types before reading their fields. */
   only<Type extends Message['type']>(type: Type): Codec<OfType<Message, Type>>;
   /** Decodes the rest of a message whose type tag has already been read. */
-  decodeRest(number: number, reader: ByteReader): Message;
+  decodeRest(tag: number, reader: ByteReader): Message;
 }
 
 /** Returns a codec for a tagged union. A message's tag is `firstTag` plus the index of its type in `types`. */
@@ -256,8 +256,8 @@ export function messages<Message extends { readonly type: string }>(
     const table = tables[index];
     if (table) encodeFields(writer, message, table.names, table.codecs);
   };
-  const decode = (number: number, reader: ByteReader, expectedType: string | null): Message => {
-    const table = tables[number - firstTag] ?? null;
+  const decode = (tag: number, reader: ByteReader, expectedType: string | null): Message => {
+    const table = tables[tag - firstTag] ?? null;
     if (table === null) throw malformedError('this version does not know its type');
     const { type } = table;
     if (expectedType !== null && type !== expectedType) throw malformedError(`a ${type} stands where a ${expectedType} belongs`);
@@ -268,14 +268,14 @@ export function messages<Message extends { readonly type: string }>(
     decode: (reader) => decode(reader.u8(), reader, null),
     only: (type) =>
       ({ encode, decode: (reader) => decode(reader.u8(), reader, type) }) as Codec<unknown> as Codec<never>,
-    decodeRest: (number, reader) => decode(number, reader, null),
+    decodeRest: (tag, reader) => decode(tag, reader, null),
   };
 }
 
-function malformedError(what: string): PolderError {
+function malformedError(problem: string): PolderError {
   return new PolderError(
     'MalformedBytes',
-    `Bytes are refused: ${what}. Another version of Polder may have written them.`,
+    `Bytes are refused: ${problem}. Another version of Polder may have written them.`,
   );
 }
 

@@ -77,9 +77,9 @@ describe('a change of membership', () => {
     ['too long an address', [readdress(1, new Uint8Array(5000))], '4096'],
     ['a new member with a used ID', [add(2)], 'at least 4'],
     ['a new member with the maximum ID', [{ ...add(5), id: Number.MAX_SAFE_INTEGER }], 'at least 4'],
-  ])('rejects %s, with the reason', (_, changes, why) => {
+  ])('rejects %s, with the reason', (_, changes, reason) => {
     const configuration = initialConfiguration([1, 2, 3]);
-    expect(() => applyChanges(configuration, changes)).toThrow(why);
+    expect(() => applyChanges(configuration, changes)).toThrow(reason);
     expect(configuration).toEqual(initialConfiguration([1, 2, 3]));
   });
 

@@ -56,8 +56,8 @@ function eventsBySequence(table: EventTable): Uint32Array[] | null {
     const events = bySequence[slot] as Uint32Array;
     const sequence = table.count(event, slot);
     if (sequence === 0 || sequence > events.length) return null;
-    const before = events[sequence - 1] as number;
-    if (seen[before] === 1 && table.processOf[before] === slot && table.count(before, slot) === sequence) return null;
+    const existing = events[sequence - 1] as number;
+    if (seen[existing] === 1 && table.processOf[existing] === slot && table.count(existing, slot) === sequence) return null;
     events[sequence - 1] = event;
     seen[event] = 1;
   }
@@ -86,18 +86,18 @@ function isClosed(
   previous: EventId | null,
 ): boolean {
   const { clocks, stride } = table;
-  const own = table.processOf[event] as number;
+  const ownSlot = table.processOf[event] as number;
   const row = event * stride;
-  const sequence = clocks[row + own] as number;
+  const sequence = clocks[row + ownSlot] as number;
   const covered: EventId[] = previous === null ? [] : [previous];
   if (previous !== null && !dominates(table, row, previous * stride)) return false;
   for (let slot = 0; slot < bySequence.length; slot++) {
     const count = clocks[row + slot] as number;
-    if (slot === own || count === 0) continue;
-    if (covered.some((known) => (clocks[known * stride + slot] as number) === count)) continue;
+    if (slot === ownSlot || count === 0) continue;
+    if (covered.some((coveredEvent) => (clocks[coveredEvent * stride + slot] as number) === count)) continue;
     const cause = defined(bySequence[slot], 'a column for each process')[count - 1];
     if (cause === undefined || !dominates(table, row, cause * stride)) return false;
-    if ((clocks[cause * stride + own] as number) >= sequence) return false;
+    if ((clocks[cause * stride + ownSlot] as number) >= sequence) return false;
     covered.push(cause);
   }
   return true;

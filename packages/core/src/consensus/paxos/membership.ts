@@ -110,7 +110,7 @@ export class Membership extends Archived {
   /**
    * Adopts the first leader's member list even before it is known to be chosen, because bootstrapping members must
    * agree on who owns which ballot. Returns whether it differs from this member's own list. Later configurations have
-   * stable ballots, and take effect once they are chosen.
+   * fixed-owner ballots, and take effect once they are chosen.
    */
   adoptInitial(entry: Entry): boolean {
     if (this.#index > 0 || this.#isJoining || !isConfiguration(entry) || entry.term >= FIRST_FIXED_OWNER_BALLOT)

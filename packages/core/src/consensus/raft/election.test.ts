@@ -33,8 +33,8 @@ describe('a vote', () => {
 
   it('is given to one candidate per term, also after a restart (R2, RI1)', () => {
     const isGrantedToMember3 = (rules: Partial<RaftRules>): boolean | undefined => {
-      const roleAfterRestart = new RaftBench({ term: 5, votedFor: 2, rules });
-      return sendEffects(roleAfterRestart.receive(3, voteRequest()), 'voteReply')[0]?.message.granted;
+      const restarted = new RaftBench({ term: 5, votedFor: 2, rules });
+      return sendEffects(restarted.receive(3, voteRequest()), 'voteReply')[0]?.message.granted;
     };
     expect(isGrantedToMember3({})).toBe(false);
     expect(isGrantedToMember3({ mayGrantVote: () => true })).toBe(true);

@@ -14,7 +14,7 @@ export interface HuntTarget {
 }
 
 /** The maximum number of workers. More would barely speed up the search. */
-const WORKERS_MAX = 4;
+const MAX_WORKERS = 4;
 /** A time later than the end of any failing run. */
 const FAR_FUTURE_US = 1e10;
 
@@ -41,7 +41,7 @@ export class SeedHunt {
         end: () => worker.terminate(),
       };
     };
-    const count = Math.min(WORKERS_MAX, navigator.hardwareConcurrency);
+    const count = Math.min(MAX_WORKERS, navigator.hardwareConcurrency);
     this.search = new Search(newSearcher, count, (shrunk) => void this.#onFound(shrunk));
   }
 
@@ -61,10 +61,10 @@ export class SeedHunt {
   }
 
   async #onFound(shrunk: ShrunkRun | null): Promise<void> {
-    const tried = this.search.trials.peek().size;
+    const triedCount = this.search.trials.peek().size;
     this.search.stop();
     if (shrunk === null) {
-      this.#run.notice.value = `No promise is broken in ${tried} seeds. "polder hunt" runs more of them, and faster.`;
+      this.#run.notice.value = `No promise is broken in ${triedCount} seeds. "polder hunt" runs more of them, and faster.`;
       return;
     }
     this.found.value = shrunk.seed;

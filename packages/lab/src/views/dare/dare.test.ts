@@ -40,8 +40,8 @@ async function visit(seed: number, hasBug = false) {
   const moves = () => listMoves(run, view().scene);
   const wait = async (us: number): Promise<void> => {
     await settle();
-    for (let left = us; left > 0; left -= 100_000) {
-      run.seek(run.atUs.value + Math.min(left, 100_000));
+    for (let remainingUs = us; remainingUs > 0; remainingUs -= 100_000) {
+      run.seek(run.atUs.value + Math.min(remainingUs, 100_000));
       await settle();
     }
   };
@@ -75,14 +75,14 @@ describe('without the bug', () => {
     const randomBelow = (bound: number): number => scaled(draw(seed, 0, 0, draws++), bound);
     const startAll = () => view().scene.members.forEach(({ id, up }) => void (up || run.start(id)));
     for (let move = 0; move < 14; move++) {
-      const any = 1 + randomBelow(5);
+      const randomMember = 1 + randomBelow(5);
       const faults = [
-        () => run.stop(findLeader(view().scene)?.id ?? any),
-        () => run.stop(any),
+        () => run.stop(findLeader(view().scene)?.id ?? randomMember),
+        () => run.stop(randomMember),
         () =>
           run.cut(
             cutBetween(
-              [any, 1 + randomBelow(5)].filter((id, i) => i === 0 || id !== any),
+              [randomMember, 1 + randomBelow(5)].filter((id, i) => i === 0 || id !== randomMember),
               5,
             ),
           ),

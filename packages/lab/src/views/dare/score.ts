@@ -1,4 +1,7 @@
-/** What Ann and Ben have observed up to a moment. The counters and bubbles are derived from their history alone. */
+/**
+ * What Ann and Ben, the two simulated clients, have observed up to a moment. The counters and speech bubbles are
+ * derived from their history alone.
+ */
 import { CLIENTS } from '../../engine/engine.ts';
 import { WRITERS } from '../../run/dare.ts';
 import { countUntil, latest, type Recording } from '../../run/recording.ts';
@@ -69,9 +72,9 @@ function computeScore(history: Recording['history']): Score {
       turns[writer] = null;
     } else if (Number(value) < highest) {
       const read = Number(value);
-      const gone = surviving.filter((write) => write.value > read && write.atUs < turn.askedUs);
-      lost.push(...gone.map((write) => ({ ...write, seenUs: time, read })));
-      surviving = surviving.filter((write) => !gone.includes(write));
+      const lostWrites = surviving.filter((write) => write.value > read && write.atUs < turn.askedUs);
+      lost.push(...lostWrites.map((write) => ({ ...write, seenUs: time, read })));
+      surviving = surviving.filter((write) => !lostWrites.includes(write));
     }
   }
   return { confirmed, lost, turns };
@@ -90,10 +93,10 @@ export function countStoppedLeaders({ faults, members }: Recording, untilUs: num
  * recording has none. The engine is a few writes ahead of the playhead.
  */
 export function findUnreplicatedAck(recording: Recording, leader: number, fromUs: number): number | null {
-  const found = scoreAt(recording, recording.endUs).confirmed.find(({ atUs, member, value }) => {
+  const write = scoreAt(recording, recording.endUs).confirmed.find(({ atUs, member, value }) => {
     if (atUs < fromUs || member !== leader) return false;
     const isCopy = (word: string): boolean => word.split(' ')[0] === `x=${value}`;
     return !recording.flights.some(({ from, sentUs, word }) => from === leader && sentUs <= atUs + 1 && isCopy(word));
   });
-  return found === undefined ? null : found.atUs + 1;
+  return write === undefined ? null : write.atUs + 1;
 }

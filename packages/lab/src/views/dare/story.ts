@@ -1,4 +1,4 @@
-/** The scene and the caption of the Dare at a given moment. */
+/** The scene and the caption of the Dare (the lab's opening challenge) at a given moment. */
 import type { Words } from '../../ring/names.tsx';
 import { cutBetween, partitionGroups } from '../../ring/river.ts';
 import { WRITERS } from '../../run/dare.ts';
@@ -66,8 +66,8 @@ export function captionAt(recording: Recording, scene: Scene, score: Score, hasB
   const { members, majority } = scene;
   const loss = recentLosses(scene, score).at(-1);
   if (loss !== undefined) {
-    const back = `The number is back at ${loss.read}. `;
-    return { words: [back, loss.member, ` said “${loss.value} is saved” before a majority had a copy.`], stillS: 4 };
+    const rollbackText = `The number is back at ${loss.read}. `;
+    return { words: [rollbackText, loss.member, ` said “${loss.value} is saved” before a majority had a copy.`], stillS: 4 };
   }
   const selfStopped = members.find(({ id, up, atUs }) => {
     if (up || scene.atUs > atUs + NEWS_US) return false;
@@ -79,8 +79,8 @@ export function captionAt(recording: Recording, scene: Scene, score: Score, hasB
     return { words: [selfStopped.id, ' finds that what it took for saved differs from the others. It stops itself.'] };
   const running = members.filter(({ up }) => up).length;
   if (running < majority) {
-    const few = `${running} of ${members.length} ${running === 1 ? 'runs' : 'run'}, and that is no majority.`;
-    return { words: [`${few} Nobody is told “saved”, so Ann and Ben wait.`] };
+    const quorumText = `${running} of ${members.length} ${running === 1 ? 'runs' : 'run'}, and that is no majority.`;
+    return { words: [`${quorumText} Nobody is told “saved”, so Ann and Ben wait.`] };
   }
   const leader = findLeader(scene);
   const groups = partitionGroups(members.length, scene.cuts);

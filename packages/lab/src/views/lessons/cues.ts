@@ -17,7 +17,7 @@ export const slowClock = (member: number, percent: number): Cue => ({
   type: 'change',
   change: { type: 'clock', member, percent },
 });
-/** Asks the leader for a single membership change. */
+/** Asks the leader to apply these changes as one membership change. */
 export const members = (leader: number, changes: Partial<MemberChanges>): Cue => ({
   type: 'change',
   change: { type: 'members', member: leader, add: [], promote: [], remove: [], ...changes },

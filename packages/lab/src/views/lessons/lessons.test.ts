@@ -69,8 +69,8 @@ function expectDrawn(scene: Scene, size: Size): string[] {
   );
   for (const { id, name, cells } of replicas) {
     const log = member(scene, id).log.map((entry) => entry.text);
-    const whole = cells.length === log.length && cells[0]?.look !== 'earlier';
-    const expected = whole ? log : ['…', ...log.slice(log.length - cells.length + 1)];
+    const isComplete = cells.length === log.length && cells[0]?.look !== 'earlier';
+    const expected = isComplete ? log : ['…', ...log.slice(log.length - cells.length + 1)];
     const where = `${name} in a picture of ${size.width} pixels`;
     expect(
       cells.map((cell) => cell.text),
@@ -91,25 +91,25 @@ describe.each(ringLessons.map((lesson) => [lesson.id, lesson] as const))('the le
     async (_, step, i) => {
       const rehearsal = rehearsals.get(lesson);
       if (rehearsal === undefined) expect.fail('it is not rehearsed');
-      const { recordingOf, schedule } = await rehearsal;
-      const recording = recordingOf(i) ?? expect.fail('each step has a recording');
+      const { recordingOf: getRecording, schedule } = await rehearsal;
+      const recording = getRecording(i) ?? expect.fail('each step has a recording');
       const [startUs, endUs] = schedule.steps[i] as readonly [number, number];
       const seen = { recording, start: sceneAt(recording, startUs, 0), end: sceneAt(recording, endUs, 0) };
-      const wrong = Object.entries(step.claims).filter(([, check]) => !check(seen));
+      const falseClaims = Object.entries(step.claims).filter(([, check]) => !check(seen));
       const advice = `In seed ${lesson.setup.seed} this is not so. Correct the step, or choose another seed`;
       expect(
-        wrong.map(([claim]) => claim),
+        falseClaims.map(([claim]) => claim),
         advice,
       ).toEqual([]);
-      const right = step.question.options.filter(([, isRight]) => isRight(seen));
+      const correctOptions = step.question.options.filter(([, isRight]) => isRight(seen));
       expect(
-        right.map(([option]) => option),
+        correctOptions.map(([option]) => option),
         'The run must agree with exactly one answer',
       ).toHaveLength(1);
       expect(
         step.question.options.filter(([, , whyNot]) => whyNot === undefined),
         'Each wrong answer says why',
-      ).toEqual(right);
+      ).toEqual(correctOptions);
       expect(playbackSeconds(recording, startUs, endUs), 'Nobody watches longer').toBeLessThan(12);
     },
   );
@@ -117,8 +117,8 @@ describe.each(ringLessons.map((lesson) => [lesson.id, lesson] as const))('the le
   test.each(lesson.steps.map((step, i) => [step.name, step, i] as const))(
     'the picture of step "%s" matches its text',
     async (_, step, index) => {
-      const { recordingOf, schedule } = await (rehearsals.get(lesson) ?? expect.fail('it is not rehearsed'));
-      const recording = recordingOf(index) ?? expect.fail('each step has a recording');
+      const { recordingOf: getRecording, schedule } = await (rehearsals.get(lesson) ?? expect.fail('it is not rehearsed'));
+      const recording = getRecording(index) ?? expect.fail('each step has a recording');
       const position = { lesson, schedule, index, step, number: 0 };
       const [start, end] = (schedule.steps[index] ?? []).map((atUs) =>
         decorateScene(position, recording, sceneAt(recording, atUs, 0)),
@@ -138,8 +138,8 @@ describe.each(ringLessons.map((lesson) => [lesson.id, lesson] as const))('the le
       }
       for (const { clients = [], cuts, members } of [start, end]) {
         // Ann stands beside the last replica, and Ben beside the second one.
-        const across = clients.filter((client, i) => isCut(cuts, i === 0 ? members.length : 2, client.member));
-        expect(across, 'No client talks across the water').toEqual([]);
+        const partitionedClients = clients.filter((client, i) => isCut(cuts, i === 0 ? members.length : 2, client.member));
+        expect(partitionedClients, 'No client talks across the water').toEqual([]);
       }
       const words = [text(step.says), step.question.asks, text(step.because)].join(' ');
       const { replicas } = ringShapes(end, computeLayout(recording.size, STAGES[2]));
@@ -163,14 +163,14 @@ const WORLDS = [
 test('steps with two worlds stop at the first difference, and name it', async () => {
   const summaries: Record<string, { difference: string; withRule: string; withoutRule: string }> = {};
   for (const [lesson, rehearsal] of rehearsals) {
-    const { recordingOf, schedule } = await rehearsal;
+    const { recordingOf: getRecording, schedule } = await rehearsal;
     for (const [index, step] of lesson.steps.entries()) {
       if (step.worlds === undefined) continue;
       const position = { lesson, schedule, index, step, number: 0 };
       const [startUs, endUs] = schedule.steps[index] as readonly [number, number];
       const { plan, recordingsOf } = planOtherWorld(position, step.worlds);
       const recordings = recordingsOf(
-        recordingOf(index) ?? expect.fail('each step has a recording'),
+        getRecording(index) ?? expect.fail('each step has a recording'),
         await recordRun(plan, endUs),
       );
       const { atUs, words } = findFirstDifference(recordings, endUs) ?? expect.fail(`"${step.name}" has no difference`);
