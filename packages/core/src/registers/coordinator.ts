@@ -26,7 +26,7 @@ import {
   type Service,
 } from './request.ts';
 import { isSameVersion, laterVersion } from './rules.ts';
-import { decodeContext, decodeToken, encodeContext, encodeToken, NOTHING_SEEN, type Seen } from './seen.ts';
+import { decodeContext, decodeToken, encodeContext, encodeToken, EMPTY_CAUSAL_CONTEXT, type CausalContext } from './seen.ts';
 import { SiblingWriter, seenAfterReading, siblingValues } from './siblings.ts';
 import { includes, laterTag, type Tag, type Version } from './version.ts';
 
@@ -55,7 +55,7 @@ export class Coordinator extends Archived {
     this.#ranges = new StrongRanges(context, {
       ask: (range) => this.#startQueryPhase(range),
       readKey: (range, newest) => this.#readRangeKey(range, newest),
-      isMajority: (range, agreeing) => this.#isMajority(range, agreeing),
+      isMajority: (range, agreeingCount) => this.#isMajority(range, agreeingCount),
       answer: (range, entries, more, reached) => this.#respondToRange(range, entries, more, reached),
     });
   }
@@ -79,7 +79,7 @@ export class Coordinator extends Archived {
     const isFull = this.underway >= this.#context.limits.requests;
     const rejection = checkRequest(request, this.#context) ?? (isFull ? 'Contended' : null);
     if (rejection !== null) return this.#context.answer(id, refused(request, rejection));
-    let seen: Seen | null = null;
+    let seen: CausalContext | null = null;
     try {
       if (request.token !== null) seen = decodeToken(this.#context.storeId, request.token);
     } catch (error) {
@@ -90,7 +90,7 @@ export class Coordinator extends Archived {
     this.#start(this.#add(id, request, seen, null));
   }
 
-  #add(id: number, request: RegisterRequest, seen: Seen | null, parent: Operation | null): Operation {
+  #add(id: number, request: RegisterRequest, seen: CausalContext | null, parent: Operation | null): Operation {
     const { monotonicUs } = this.#context.now;
     const number = this.#context.boot * MAX_OPERATIONS_PER_BOOT + ++this.#lastOperationId;
     const { timeoutUs, level, degradeTo } = request;
@@ -185,7 +185,7 @@ export class Coordinator extends Archived {
 
   #writeLocally(operation: Operation, request: Extract<RegisterRequest, { type: 'write' }>): void {
     const { key, value, level } = request;
-    const seen = level === 'causal' ? (operation.seen ?? NOTHING_SEEN) : NOTHING_SEEN;
+    const seen = level === 'causal' ? (operation.seen ?? EMPTY_CAUSAL_CONTEXT) : EMPTY_CAUSAL_CONTEXT;
     const tag = this.#context.newTag(key, seen.latest);
     if (tag === null) return this.#fail(operation, 'ClockDrift');
     if (level === 'weak') {
@@ -209,7 +209,7 @@ export class Coordinator extends Archived {
     if (replaces === null || !this.#siblings.isPlausible(replaces)) return this.#fail(operation, 'MalformedContext');
     // The write waits until this member knows every writer in the context; `onApplied` retries it.
     if (!this.#siblings.knowsOrigins(replaces)) return;
-    const seen = level === 'causal' ? (operation.seen ?? NOTHING_SEEN) : NOTHING_SEEN;
+    const seen = level === 'causal' ? (operation.seen ?? EMPTY_CAUSAL_CONTEXT) : EMPTY_CAUSAL_CONTEXT;
     const version = this.#siblings.write({ key, value, replaces, seen });
     if (typeof version === 'string') return this.#fail(operation, version);
     this.#logAndPush(operation, version);
@@ -316,10 +316,10 @@ export class Coordinator extends Archived {
     operation.replies.push(reply);
   }
 
-  #isMajority({ replies }: Operation, agreeing: number): boolean {
+  #isMajority({ replies }: Operation, agreeingCount: number): boolean {
     const { rules, voters, ownVote } = this.#context;
     const hintedCount = rules.countsHints ? this.#antiEntropy.away().length : 0;
-    return agreeing + hintedCount >= rules.majority(voters.length, replies.length + ownVote);
+    return agreeingCount + hintedCount >= rules.majority(voters.length, replies.length + ownVote);
   }
 
   #countQueryReplies(operation: Operation): void {
@@ -334,12 +334,12 @@ export class Coordinator extends Archived {
       const floor = votes.reduce<Tag | null>((highest, { floor: tag }) => laterTag(highest, tag), null);
       return this.#chooseTag(operation, request, floor);
     }
-    const own = store.newest(request.key);
+    const localVersion = store.newest(request.key);
     const received = votes.map(({ version }) => (version === null || store.wasCollected(version) ? null : version));
-    const found = [own, ...received];
+    const found = [localVersion, ...received];
     const newest = found.reduce((a, b) => laterVersion(rules, a, b));
-    const agreeing = found.slice(1 - ownVote).filter((version) => isSameVersion(rules, version, newest)).length;
-    if (!rules.writesBack || this.#isMajority(operation, agreeing)) {
+    const agreeingCount = found.slice(1 - ownVote).filter((version) => isSameVersion(rules, version, newest)).length;
+    if (!rules.writesBack || this.#isMajority(operation, agreeingCount)) {
       return this.#respondToRead(operation, newest, participantIds(this.#context, votes));
     }
     this.#context.counters.readRepairs++;
@@ -365,7 +365,7 @@ export class Coordinator extends Archived {
     const retryTag = this.#tagToRetry(request);
     if (retryTag !== null) return this.#retryWrite(operation, request, retryTag);
     const { key, value } = request;
-    const seen = operation.seen ?? NOTHING_SEEN;
+    const seen = operation.seen ?? EMPTY_CAUSAL_CONTEXT;
     const tag = this.#context.newTag(key, seen.latest, floor, this.#context.rules.asksForTags);
     if (tag === null) return this.#fail(operation, 'ClockDrift');
     this.#store(operation, this.#context.createVersion(key, tag, value, seen.dots));
@@ -378,9 +378,9 @@ export class Coordinator extends Archived {
    */
   #retryWrite(operation: Operation, { key, value }: Extract<RegisterRequest, { type: 'write' }>, tag: Tag): void {
     const { store, rules } = this.#context;
-    const known = store.durable(key);
-    if (known !== null && rules.compare(known.tag, tag) >= 0) return this.#store(operation, known);
-    if (known === null && rules.compare(tag, store.collectedThrough) <= 0) {
+    const localVersion = store.durable(key);
+    if (localVersion !== null && rules.compare(localVersion.tag, tag) >= 0) return this.#store(operation, localVersion);
+    if (localVersion === null && rules.compare(tag, store.collectedThrough) <= 0) {
       this.#operations.delete(operation.number);
       return this.#context.answer(operation.id, { type: 'Unknown', code: 'TooLate', reached: [], tag });
     }
@@ -426,8 +426,8 @@ export class Coordinator extends Archived {
     }
     const newer = this.#findNewerVersion(version, votes);
     if (newer !== null) return this.#storeNewer(operation, newer);
-    const confirming = rules.confirms ? votes.filter((vote) => vote.version === null).length : votes.length;
-    if (!logged || !this.#isMajority(operation, confirming + ownVote)) return;
+    const confirmingCount = rules.confirms ? votes.filter((vote) => vote.version === null).length : votes.length;
+    if (!logged || !this.#isMajority(operation, confirmingCount + ownVote)) return;
     this.#respondToRead(operation, version, participantIds(this.#context, votes));
   }
 

@@ -8,7 +8,7 @@ import { DottedVersionVectorSet, HYBRID_TIME_ZERO, VectorClock } from '../clocks
 import { type Archive, Archived, mapBy } from '../consensus/codecs.ts';
 import type { RegistersContext } from './registers-context.ts';
 import type { FailureCode } from './request.ts';
-import { laterTime, type Seen } from './seen.ts';
+import { laterTime, type CausalContext } from './seen.ts';
 import {
   compareTags,
   MAX_VALUE_BYTES,
@@ -46,7 +46,7 @@ export function latestTag(versions: Siblings): Tag | null {
 }
 
 /** Returns what a client has seen after it has read these versions. */
-export function seenAfterReading(versions: Siblings): Seen {
+export function seenAfterReading(versions: Siblings): CausalContext {
   return { dots: toSiblingSet(versions).join(), latest: latestTag(versions)?.time ?? HYBRID_TIME_ZERO };
 }
 
@@ -69,9 +69,9 @@ export interface SiblingWrite {
   /** The new value, or null to only delete. */
   readonly value: Uint8Array | null;
   /** The siblings that the client has seen and now replaces, from the request's context. */
-  readonly replaces: Seen;
+  readonly replaces: CausalContext;
   /** Everything that the client's session has seen, across all keys. */
-  readonly seen: Seen;
+  readonly seen: CausalContext;
 }
 
 /** Creates the versions of keys that keep siblings. A write replaces the siblings that its client has seen and leaves the others. */
@@ -86,7 +86,7 @@ export class SiblingWriter extends Archived {
   }
 
   /** Whether the context can be genuine: it contains no local dot that has not been issued yet. */
-  isPlausible({ dots }: Seen): boolean {
+  isPlausible({ dots }: CausalContext): boolean {
     return dots.get(this.#id) <= this.#context.lastSequence;
   }
 
@@ -94,7 +94,7 @@ export class SiblingWriter extends Archived {
    * Whether this member knows every data directory in the context. Forged directory ids would make the key's clock grow
    * without bound.
    */
-  knowsOrigins({ dots }: Seen): boolean {
+  knowsOrigins({ dots }: CausalContext): boolean {
     const { store, rules } = this.#context;
     if (!rules.dotsOfIncarnation) return true;
     return dots.entries().every(([id]) => id === this.#id || store.knowsOrigin(id));
@@ -110,16 +110,16 @@ export class SiblingWriter extends Archived {
   write({ key, value, replaces, seen }: SiblingWrite): Version | FailureCode {
     const { rules } = this.#context;
     const base = this.#baseVersions(key);
-    const known = toSiblingSet(base);
-    const replaced = rules.replacesOnlySeen ? replaces.dots : replaces.dots.merge(known.join());
-    const remaining = known.discard(replaced);
-    if (value !== null && rules.boundsSiblings && this.#exceedsLimits(known, remaining, value)) return 'SiblingLimit';
+    const currentSet = toSiblingSet(base);
+    const replaced = rules.replacesOnlySeen ? replaces.dots : replaces.dots.merge(currentSet.join());
+    const remaining = currentSet.discard(replaced);
+    if (value !== null && rules.boundsSiblings && this.#exceedsLimits(currentSet, remaining, value)) return 'SiblingLimit';
     // The new tag must be later than those of the replaced siblings, or this member could reuse one of their tags (zoo
     // rule G14).
     const tag = this.#context.newTag(key, laterTime(seen.latest, replaces.latest));
     if (tag === null) return 'ClockDrift';
     try {
-      const siblings = value === null ? remaining : known.update(this.#nextDots(remaining, replaced), this.#id, { tag, value });
+      const siblings = value === null ? remaining : currentSet.update(this.#nextDots(remaining, replaced), this.#id, { tag, value });
       const version = { ...this.#context.createVersion(key, tag, null, collectDependencies(base, seen.dots)), siblings };
       if (rules.givesDotsOnce) this.#pending.set(key, version);
       return version;
@@ -151,13 +151,13 @@ export class SiblingWriter extends Archived {
    */
   #nextDots(remaining: SiblingSet, replaced: VectorClock): VectorClock {
     const { lastSequence, rules } = this.#context;
-    const hasOwn = remaining.dots().some(({ id }) => id === this.#id);
-    if (!rules.dotsGoOn || lastSequence === 0 || hasOwn) return replaced;
+    const hasOwnDot = remaining.dots().some(({ id }) => id === this.#id);
+    if (!rules.dotsGoOn || lastSequence === 0 || hasOwnDot) return replaced;
     return replaced.merge(VectorClock.from([[this.#id, lastSequence]]));
   }
 
-  #exceedsLimits(known: SiblingSet, remaining: SiblingSet, value: Uint8Array): boolean {
-    const [before, after] = [known.values(), remaining.values()];
+  #exceedsLimits(currentSet: SiblingSet, remaining: SiblingSet, value: Uint8Array): boolean {
+    const [before, after] = [currentSet.values(), remaining.values()];
     if (after.length + 1 > Math.max(this.#context.limits.siblings, before.length)) return true;
     const bytes = after.reduce((sum, sibling) => sum + sibling.value.length, 0);
     return after.length > 0 && bytes + value.length > MAX_VALUE_BYTES;

@@ -33,8 +33,8 @@ describe('a vote', () => {
 
   it('is given to one candidate per term, also after a restart (R2, RI1)', () => {
     const isGrantedToMember3 = (rules: Partial<RaftRules>): boolean | undefined => {
-      const roleAfterRestart = new RaftBench({ term: 5, votedFor: 2, rules });
-      return sendEffects(roleAfterRestart.receive(3, voteRequest()), 'voteReply')[0]?.message.granted;
+      const restarted = new RaftBench({ term: 5, votedFor: 2, rules });
+      return sendEffects(restarted.receive(3, voteRequest()), 'voteReply')[0]?.message.granted;
     };
     expect(isGrantedToMember3({})).toBe(false);
     expect(isGrantedToMember3({ mayGrantVote: () => true })).toBe(true);
@@ -106,9 +106,9 @@ describe('a pre-vote', () => {
     expect(sendEffects(effects, 'voteReply')[0]?.message).toMatchObject({ term: 5, granted: true });
     expect(effectsOfType(effects, 'persist')).toEqual([]);
     expect(voter.term).toBe(4);
-    const alone = new RaftBench({ term: 4 });
-    for (let i = 0; i < 10; i++) alone.campaign();
-    expect(alone.status()).toMatchObject({ role: 'precandidate', term: 4 });
+    const isolatedMember = new RaftBench({ term: 4 });
+    for (let i = 0; i < 10; i++) isolatedMember.campaign();
+    expect(isolatedMember.status()).toMatchObject({ role: 'precandidate', term: 4 });
   });
 });
 
