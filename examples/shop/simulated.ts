@@ -78,16 +78,16 @@ export default scenario({
   thinkUs: seconds(0.2),
   timeoutUs: seconds(5),
   faultPhaseUs: seconds(8),
-  paceUs: seconds(0.5),
-  mayStop: true,
+  paceUs: seconds(0.5), // Sets the interval between faults.
+  mayStop: true, // A service may exit without failing the run.
 })
   .workload(
     direct(
-      'orders',
-      'none',
-      ({ draw, fresh }) =>
+      'orders', // The name of this custom workload.
+      'none', // No built-in model: the check above verifies the history.
+      ({ draw, fresh }) => // `draw(n)` is a random integer below n, and `fresh()` is a unique value.
         draw(8) === 0 ? { f: 'audit', key: '', value: null } : { f: 'order', key: '', value: fresh() },
-      ({ f }) => f === 'audit',
+      ({ f }) => f === 'audit', // Audits are the read-only operations.
     ),
   )
   .faults(stopService, partition(), network.any())

@@ -13,7 +13,7 @@ import { waitFor } from '@polder/test-support/waiting';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Member } from '../index.ts';
 import { Client } from '../testing/client.ts';
-import { DASHBOARD, LEGACY, type Series } from '../testing/etcd-series.ts';
+import { DASHBOARD_SERIES, LEGACY_SERIES, type Series } from '../testing/etcd-series.ts';
 import { type Metric, parsePrometheus, total } from '../testing/prometheus-text.ts';
 
 type StatusPage = Readonly<Record<string, number | string | null>>;
@@ -74,7 +74,7 @@ const sumSamples = (name: string, labels: Readonly<Record<string, string>> = {})
     .reduce((sum, { value }) => sum + value, 0);
 
 describe('the metrics that etcd’s dashboard and alerts use, after a light load', () => {
-  it.each(DASHBOARD.concat(LEGACY))('$name is a $type, trend: $moves', ({ name, type, moves, labels }: Series) => {
+  it.each(DASHBOARD_SERIES.concat(LEGACY_SERIES))('$name is a $type, trend: $moves', ({ name, type, moves, labels }: Series) => {
     const found = getMetric(name);
     expect(found.type).toBe(type);
     expect(found.help).not.toBe('');

@@ -1,7 +1,7 @@
 import { DEFAULT_LIMITS, decodeKvRequest, type KvRequest, type KvResult } from '@polder/core/kv';
 import { describe, expect, it } from 'vitest';
 import { noQuorumError } from '../base/errors.ts';
-import { COMPACTION_STEP, type KvHost, MemberStore, type StoreParts } from './member-store.ts';
+import { COMPACTION_STEP, type KvHost, MemberStore, type StoreDependencies } from './member-store.ts';
 
 const NEWEST = 10 ** 6;
 const DONE: KvResult = { type: 'ok', response: { type: 'compact', header: { revision: NEWEST } } };
@@ -9,7 +9,7 @@ const PARTS = {
   space: { admits: () => true },
   limits: { current: DEFAULT_LIMITS },
   alarms: { corruption: { stopsWrites: false } },
-} as unknown as StoreParts;
+} as unknown as StoreDependencies;
 const ANN = { user: 'ann', since: 3 };
 
 function compact(steps: number): KvRequest & { readonly type: 'compact' } {

@@ -1,7 +1,7 @@
 import type { KvErrorCode, OwnRequest } from '@polder/core/kv';
 import { FOR_ROOT, KvStateMachine, NOBODY } from '@polder/core/kv';
 import { expect, test } from 'vitest';
-import { type KvHost, MemberStore, PERMISSIONS, type StoreParts } from './member-store.ts';
+import { type KvHost, MemberStore, PERMISSIONS, type StoreDependencies } from './member-store.ts';
 import type { Store } from './store.ts';
 
 const host = {
@@ -10,7 +10,7 @@ const host = {
   machine: new KvStateMachine(),
   snapshot: () => 'a snapshot',
 };
-const store = new MemberStore(host as unknown as KvHost, { watches: { isStopped: false } } as StoreParts);
+const store = new MemberStore(host as unknown as KvHost, { watches: { isStopped: false } } as StoreDependencies);
 const methodsRequiring = (need: string): (keyof Store)[] =>
   (Object.keys(PERMISSIONS) as (keyof Store)[]).filter((part) => PERMISSIONS[part] === need);
 

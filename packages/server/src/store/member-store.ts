@@ -32,7 +32,7 @@ import type {
   Alarms,
   Store,
   StoreOrigin,
-  StoreReading,
+  StartedRead,
   StoreReadOptions,
   StoreResponse,
   StoreStatus,
@@ -65,11 +65,12 @@ export const PERMISSIONS = {
 } as const satisfies Record<keyof Store, 'request' | 'root' | 'nothing'>;
 
 /**
- * Authorizes requests. Right after a start, this may use newer auth data than the state that is still being replayed.
+ * Authorizes requests. Right after a start, while the log is being replayed, it may use newer auth data than the state
+ * machine has.
  */
 export type Authorizer = Pick<KvMachine, 'refusal'>;
 
-export interface StoreParts {
+export interface StoreDependencies {
   readonly space: SpaceMonitor;
   readonly watches: StoreWatches;
   readonly alarms: Alarms;
@@ -86,21 +87,21 @@ export const COMPACTION_STEP = 65_536;
 
 export class MemberStore implements Store {
   readonly #host: KvHost;
-  readonly #parts: StoreParts;
+  readonly #dependencies: StoreDependencies;
   readonly #clusterId: bigint;
   /** The client that this view is for, or null for this process itself, which has all permissions. */
   readonly #client: Client | null;
 
-  constructor(host: KvHost, parts: StoreParts, client: Client | null = null) {
+  constructor(host: KvHost, parts: StoreDependencies, client: Client | null = null) {
     this.#host = host;
-    this.#parts = parts;
+    this.#dependencies = parts;
     this.#clusterId = hashTo64Bits(host.options.cluster);
     this.#client = client;
   }
 
   /** Returns a view of the store that enforces this client's permissions. */
   for(caller: Caller, rights: Authorizer): MemberStore {
-    return new MemberStore(this.#host, this.#parts, { caller, rights });
+    return new MemberStore(this.#host, this.#dependencies, { caller, rights });
   }
 
   async propose(request: KvRequest, options: ProposeOptions = {}): Promise<StoreResponse> {
@@ -110,7 +111,7 @@ export class MemberStore implements Store {
     if (this.#client !== null) await this.#authorize(request, options);
     const outgoing = this.#withCaller(request);
     checkNotCorrupt(this.alarms.corruption, outgoing);
-    if (!this.#parts.space.admits(outgoing)) throw noSpaceError();
+    if (!this.#dependencies.space.admits(outgoing)) throw noSpaceError();
     const innerRequest = unwrapRequest(outgoing);
     if (innerRequest.type === 'compact') await this.#compactInSteps(outgoing, options);
     const { term, index, value } = await this.#host.propose(encodeKvRequest(outgoing), options);
@@ -179,7 +180,7 @@ export class MemberStore implements Store {
 
   read(request: KvRequest, options: StoreReadOptions = {}): StoreResponse | Promise<StoreResponse> {
     const started = this.begin(request, options);
-    const readToEnd = (reading: StoreReading): StoreResponse | Promise<StoreResponse> => {
+    const readToEnd = (reading: StartedRead): StoreResponse | Promise<StoreResponse> => {
       const { result } = reading;
       if (result.type !== 'long') return { ...reading, result };
       return readWholeRange(result, options).then((range) => ({ ...reading, result: range }));
@@ -190,7 +191,7 @@ export class MemberStore implements Store {
   /**
    * Starts a read. Short serializable reads are served synchronously, because they need only this member's own state.
    */
-  begin(request: KvRequest, options: StoreReadOptions = {}): StoreReading | Promise<StoreReading> {
+  begin(request: KvRequest, options: StoreReadOptions = {}): StartedRead | Promise<StartedRead> {
     checkRequest(request, this.limits);
     const outgoing = this.#withCaller(request);
     const host = this.#host;
@@ -199,7 +200,7 @@ export class MemberStore implements Store {
       term,
       index,
       value,
-    }: WithPosition<ReturnType<KvMachine['read']>>): StoreReading | Promise<StoreReading> => {
+    }: WithPosition<ReturnType<KvMachine['read']>>): StartedRead | Promise<StartedRead> => {
       if (value.type !== 'steps') return { term, index, result: value };
       return completeQuery(value, options).then((result) => ({ term, index, result }));
     };
@@ -234,20 +235,20 @@ export class MemberStore implements Store {
   }
 
   get watches(): StoreWatches {
-    return this.#parts.watches;
+    return this.#dependencies.watches;
   }
 
   get alarms(): Alarms {
-    return this.#parts.alarms;
+    return this.#dependencies.alarms;
   }
 
   get limits(): RequestLimits {
-    return this.#parts.limits.current;
+    return this.#dependencies.limits.current;
   }
 
   status(): StoreStatus {
     const host = this.#host;
-    const { space } = this.#parts;
+    const { space } = this.#dependencies;
     const { role, term, leader, commitIndex, appliedIndex, lastIndex, configuration, configurationIndex } =
       host.status();
     const { isDiskStalled, isRepairing } = host.status();

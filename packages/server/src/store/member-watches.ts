@@ -10,7 +10,9 @@ import { UniqueQueue } from './unique-queue.ts';
 
 /** Each watch takes about 4 KB of memory. */
 export const MAX_WATCHES = 100_000;
-/** The warning is logged again only after usage has dropped this fraction below the maximum. */
+/**
+ * After the warning about too many watches, usage must drop this fraction below the maximum before it is logged again.
+ */
 const REARM_FREE_FRACTION = 0.1;
 /** Time budget for reads per event loop iteration. */
 const READ_BUDGET_MS = 1;
@@ -21,7 +23,10 @@ export interface WatchLimitOptions {
   readonly onFull?: (message: string) => void;
 }
 
-/** While `damage` is set, the machine's state may be empty or include a partially applied entry. */
+/**
+ * The watched state machine. While `damage` is set, its store is being repaired, and may be empty or include a
+ * partially applied entry.
+ */
 type Machine = Watchable & { readonly damage?: PolderError | null };
 
 export class MemberWatches implements StoreWatches {

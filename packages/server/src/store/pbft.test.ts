@@ -28,12 +28,12 @@ it('four members replicate a store, and tolerate the loss of the primary', async
 
 it('a key can be replaced while the cluster runs', async () => {
   const network = new LocalNetwork();
-  const next = generateKeyPairSync('ed25519');
-  const both = [publicKeys['d'] as string, next.publicKey.export({ format: 'pem', type: 'spki' }) as string];
-  const signing = { ...pbftOptions('a').signing, publicKeys: { ...publicKeys, d: both } };
+  const newKeyPair = generateKeyPairSync('ed25519');
+  const oldAndNewKeys = [publicKeys['d'] as string, newKeyPair.publicKey.export({ format: 'pem', type: 'spki' }) as string];
+  const signing = { ...pbftOptions('a').signing, publicKeys: { ...publicKeys, d: oldAndNewKeys } };
   const optionsWithBothKeys = (name: string) => ({ ...pbftOptions(name), signing: { ...signing, ...privateKeyOption(name) }, network });
   running = await Promise.all(NAMES.slice(0, 3).map((name) => startMember(optionsWithBothKeys(name))));
-  const privateKey = next.privateKey.export({ format: 'pem', type: 'pkcs8' }) as string;
+  const privateKey = newKeyPair.privateKey.export({ format: 'pem', type: 'pkcs8' }) as string;
   const d = await startMember({ ...optionsWithBothKeys('d'), signing: { ...signing, privateKey } });
   running.push(d);
   await d.put('key', 'value');
@@ -46,9 +46,9 @@ it('refuses to start with missing or mismatched keys', async () => {
   await expect(startMember({ ...rest, network, dataDirectory: 'never-created' })).rejects.toMatchObject({
     code: 'InvalidOptions',
   });
-  const wrong = { ...publicKeys, a: publicKeys['b'] as string };
+  const mismatchedKeys = { ...publicKeys, a: publicKeys['b'] as string };
   await expect(
-    startMember({ ...rest, network, signing: { ...privateKeyOption('a'), publicKeys: wrong } }),
+    startMember({ ...rest, network, signing: { ...privateKeyOption('a'), publicKeys: mismatchedKeys } }),
   ).rejects.toMatchObject({
     code: 'InvalidKey',
     message: expect.stringContaining('does not belong to the public key of a'),

@@ -12,11 +12,11 @@ beforeAll(async () => {
 afterAll(() => member.close());
 
 /** The member's methods without their types. */
-type Loose = Record<string, (...given: unknown[]) => Promise<unknown>>;
+type UntypedMember = Record<string, (...given: unknown[]) => Promise<unknown>>;
 
 it('wrong types are rejected, and the member continues (K17)', async () => {
   await member.put('a', 'b');
-  const loose = member as unknown as Loose;
+  const untypedMember = member as unknown as UntypedMember;
   const all = { from: '' };
   const calls: [string, ...unknown[]][] = [
     ['get', 42],
@@ -36,7 +36,7 @@ it('wrong types are rejected, and the member continues (K17)', async () => {
     ['grantLease', { ttlSeconds: 'x' }],
   ];
   for (const [name, ...given] of calls) {
-    const attempt = async (): Promise<unknown> => loose[name]?.call(member, ...given);
+    const attempt = async (): Promise<unknown> => untypedMember[name]?.call(member, ...given);
     await expect(attempt(), `${name} ${String(given)}`).rejects.toThrow();
   }
   expect(text((await member.get('a'))?.value ?? new Uint8Array())).toBe('b');

@@ -72,12 +72,12 @@ it('a poison entry loses no data: one member can export it, and a fixed version 
   const restarts = await Promise.allSettled(members.map((each) => start(members, each)));
   await expectMajorityStopped(restarts.flatMap((each) => (each.status === 'rejected' ? [each.reason] : [])));
 
-  const alone = await start(members, members[0] as MemberAddresses);
-  expect(await fetch(`${alone.clientUrl}/polder/snapshot`)).toMatchObject({ status: 200 });
+  const loneMember = await start(members, members[0] as MemberAddresses);
+  expect(await fetch(`${loneMember.clientUrl}/polder/snapshot`)).toMatchObject({ status: 200 });
   await stopAll();
 
   vi.restoreAllMocks();
-  const [corrected] = await startAll();
-  expect((await corrected?.get('a'))?.value).toEqual(utf8('b'));
-  expect((await corrected?.get('poison'))?.value).toEqual(utf8(''));
+  const [fixedMember] = await startAll();
+  expect((await fixedMember?.get('a'))?.value).toEqual(utf8('b'));
+  expect((await fixedMember?.get('poison'))?.value).toEqual(utf8(''));
 });

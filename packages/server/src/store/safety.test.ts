@@ -11,7 +11,7 @@ afterEach(async () => {
   running = [];
 });
 
-async function startOne(): Promise<Member> {
+async function startTestMember(): Promise<Member> {
   const member = await startMember();
   running.push(member);
   return member;
@@ -19,7 +19,7 @@ async function startOne(): Promise<Member> {
 
 describe('an argument', () => {
   it('an invalid or unknown argument is rejected by name, and nothing is changed', async () => {
-    const member = await startOne();
+    const member = await startTestMember();
     const { registers } = member;
     const session = await member.session();
     const { revision } = member.status();
@@ -60,7 +60,7 @@ describe('an argument', () => {
   });
 
   it('a put and a transaction accept either a lease or its id', async () => {
-    const member = await startOne();
+    const member = await startTestMember();
     const lease = await member.grantLease({ ttlSeconds: 10 });
     await member.put('a', '', { lease: lease.id });
     await member.put('b', '', { lease });
@@ -78,7 +78,7 @@ describe('an argument', () => {
 
 describe('bytes', () => {
   it('Buffers work like strings, and the caller may reuse them after the call', async () => {
-    const member = await startOne();
+    const member = await startTestMember();
     for (const key of ['jobs/1', 'jobs/2']) await member.put(key, '');
     const prefix = Buffer.from('jobs/');
     expect((await member.range({ prefix })).count).toBe(2);
@@ -102,7 +102,7 @@ describe('bytes', () => {
 
 describe('a watch', () => {
   it('a watch continues when the user removes all event listeners', async () => {
-    const member = await startOne();
+    const member = await startTestMember();
     const watch = member.watch('key');
     const next = watch.next();
     member.events.removeAllListeners();
@@ -114,7 +114,7 @@ describe('a watch', () => {
 
 describe('a lease', () => {
   it('a lease is lost at the first check after its process was paused for too long', async () => {
-    const member = await startOne();
+    const member = await startTestMember();
     const [lease, otherLease] = [await member.grantLease({ ttlSeconds: 60 }), await member.grantLease({ ttlSeconds: 60 })];
     const { lost } = otherLease;
     expect([lease.lost.aborted, lost.aborted]).toEqual([false, false]);
@@ -128,13 +128,13 @@ describe('a lease', () => {
 
 describe('the previous holder of a session', () => {
   it('a previous holder is rejected, and never gets the result of another holder’s command', async () => {
-    const member = await startOne();
+    const member = await startTestMember();
     const first = await member.session();
     await first.put('key', '1');
     const second = await member.session(first.token);
     await second.put('key', 'same');
-    const forgotten = await member.session({ ...first.token, settled: 0 });
-    await forgotten.close();
+    const staleHolder = await member.session({ ...first.token, settled: 0 });
+    await staleHolder.close();
     const misused = { code: 'SessionMisused', outcome: 'notApplied' };
     await expect(first.put('key', 'same')).rejects.toMatchObject(misused);
     await expect(first.put('key', 'other')).rejects.toMatchObject(misused);

@@ -7,7 +7,7 @@
  * - the number of the session's last operation (8 bytes)
  * - which branch of the transaction was executed: 1 or 0 (1 byte)
  * - a CRC-32C of the operation (4 bytes), so that another operation with the same number is recognized
- * - a random number of the holder (4 bytes, missing in earlier versions)
+ * - a random id of the holder, the `StoreSession` that executed it (4 bytes, missing in earlier versions)
  *
  * The revision that created the key is part of the session's id. So a late attempt to open a session cannot revive one
  * that has ended.
@@ -127,7 +127,7 @@ export class StoreSession implements AsyncDisposable {
   }
 
   /**
-   * Deletes the session's key, unless another holder has resumed the session. Later operations of the session are
+   * Deletes the session's key, unless the session was resumed and used elsewhere. Later operations of the session are
    * rejected.
    */
   async close(options: CallOptions = {}): Promise<void> {

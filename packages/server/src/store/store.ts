@@ -27,8 +27,8 @@ export interface StoreResponse {
   readonly result: KvResult;
 }
 
-/** A result, or a long range that is still to be read. */
-export interface StoreReading extends Omit<StoreResponse, 'result'> {
+/** The outcome of starting a read: either its result, or a large key range that the caller must still read in steps. */
+export interface StartedRead extends Omit<StoreResponse, 'result'> {
   readonly result: KvResult | LongRange;
 }
 
@@ -141,7 +141,7 @@ export interface Store {
   /**
    * Like `read`, but returns a long range without reading it. The caller must read it with `runInSteps`, and close it.
    */
-  begin(request: KvRequest, options?: StoreReadOptions): StoreReading | Promise<StoreReading>;
+  begin(request: KvRequest, options?: StoreReadOptions): StartedRead | Promise<StartedRead>;
   /** A read barrier: resolves once a quorum has confirmed that this member's state is up to date. */
   confirm(options: CallOptions): Promise<void>;
   /** Opens a snapshot of this member's own state, which may be stale. The caller must close it. Throws `Stopped`. */

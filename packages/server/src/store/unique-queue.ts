@@ -4,7 +4,7 @@ export class UniqueQueue<Entry> {
   /**
    * One long-lived iterator, because a new one would have to skip all deleted slots of the set to find its first entry.
    */
-  #order = this.#entries.values();
+  #iterator = this.#entries.values();
 
   get size(): number {
     return this.#entries.size;
@@ -25,11 +25,11 @@ export class UniqueQueue<Entry> {
 
   /** Removes and returns the first entry, or undefined if the queue is empty. */
   take(): Entry | undefined {
-    let first = this.#order.next();
+    let first = this.#iterator.next();
     if (first.done === true) {
       // An iterator that has reached the end does not see later entries.
-      this.#order = this.#entries.values();
-      first = this.#order.next();
+      this.#iterator = this.#entries.values();
+      first = this.#iterator.next();
     }
     if (first.done === true) return undefined;
     this.#entries.delete(first.value);

@@ -66,7 +66,7 @@ export const GRANT = fields<GrantOptions>(
   'ttlSeconds',
 );
 
-type Operation<Type extends RequestOp['type']> = KindsOf<Extract<RequestOp, { type: Type }>>;
+type OperationValidators<Type extends RequestOp['type']> = KindsOf<Extract<RequestOp, { type: Type }>>;
 
 const BRANCH = listOf((value, name) => validateOperation(value, name));
 const COMPARISONS = listOf((value, name) => validateComparison(value, name));
@@ -74,7 +74,7 @@ const TXN: KindsOf<TxnInput> = { compare: COMPARISONS, success: BRANCH, failure:
 export const TRANSACTION = fields<TxnInput>(TXN);
 
 const OPERATIONS: { readonly [Type in RequestOp['type']]: Kind } = {
-  range: fields<Operation<'range'>>(
+  range: fields<OperationValidators<'range'>>(
     {
       type: ANYTHING,
       key: BYTES,
@@ -93,12 +93,12 @@ const OPERATIONS: { readonly [Type in RequestOp['type']]: Kind } = {
     },
     'key',
   ),
-  put: fields<Operation<'put'>>(
+  put: fields<OperationValidators<'put'>>(
     { type: ANYTHING, key: BYTES, value: BYTES, lease: LEASE, prevKv: FLAG, ignoreValue: FLAG, ignoreLease: FLAG },
     'key',
   ),
-  deleteRange: fields<Operation<'deleteRange'>>({ type: ANYTHING, key: BYTES, rangeEnd: BYTES, prevKv: FLAG }, 'key'),
-  txn: fields<Operation<'txn'>>({ type: ANYTHING, ...TXN }, 'compare', 'success', 'failure'),
+  deleteRange: fields<OperationValidators<'deleteRange'>>({ type: ANYTHING, key: BYTES, rangeEnd: BYTES, prevKv: FLAG }, 'key'),
+  txn: fields<OperationValidators<'txn'>>({ type: ANYTHING, ...TXN }, 'compare', 'success', 'failure'),
 };
 
 const COMPARE_TARGETS: { readonly [Target in Compare['target']]: readonly [string, Kind] } = {

@@ -18,7 +18,7 @@ afterEach(async () => {
   running = [];
 });
 
-async function startOne(options: MemberOptions = {}): Promise<Member> {
+async function startTestMember(options: MemberOptions = {}): Promise<Member> {
   const member = await startMember({ timing: TIMING, ...options });
   running.push(member);
   return member;
@@ -38,16 +38,16 @@ async function take(events: AsyncIterable<WatchEvent>, count: number): Promise<s
 
 describe('a watch', () => {
   it('a watch starts immediately, and yields the changes to its keys', async () => {
-    const member = await startOne();
-    const [one, some] = [member.watch('b', { previous: true }), member.watch({ prefix: 'b' })];
+    const member = await startTestMember();
+    const [keyWatch, prefixWatch] = [member.watch('b', { previous: true }), member.watch({ prefix: 'b' })];
     for (const key of ['a', 'b', 'b/1', 'b']) await member.put(key, key);
     await member.delete('b');
-    expect(await take(one, 3)).toEqual(['3 b=b', '5 b=b (was b)', '6 b deleted (was b)']);
-    expect(await take(some, 4)).toEqual(['3 b=b', '4 b/1=b/1', '5 b=b', '6 b deleted']);
+    expect(await take(keyWatch, 3)).toEqual(['3 b=b', '5 b=b (was b)', '6 b deleted (was b)']);
+    expect(await take(prefixWatch, 4)).toEqual(['3 b=b', '4 b/1=b/1', '5 b=b', '6 b deleted']);
   });
 
   it('isLast marks the last event of each revision', async () => {
-    const member = await startOne();
+    const member = await startTestMember();
     const events = member.watch({ prefix: '' });
     await member.txn({ success: ['a', 'b', 'c'].map((key) => ({ type: 'put', key, value: '' })) });
     await member.put('d', '');
@@ -57,16 +57,16 @@ describe('a watch', () => {
   });
 
   it('a watch waits for future changes', async () => {
-    const member = await startOne();
-    const taken = take(member.watch('key'), 2);
+    const member = await startTestMember();
+    const pendingEvents = take(member.watch('key'), 2);
     await member.put('key', '1');
     await nextTurn();
     await member.put('key', '2');
-    expect(await taken).toEqual(['2 key=1', '3 key=2']);
+    expect(await pendingEvents).toEqual(['2 key=1', '3 key=2']);
   });
 
   it('a watch can start at an old revision, and reports the oldest available one after a compaction', async () => {
-    const member = await startOne();
+    const member = await startTestMember();
     for (const value of ['1', '2', '3']) await member.put('key', value);
     expect(await take(member.watch('key', { fromRevision: 3 }), 2)).toEqual(['3 key=2', '4 key=3']);
     await member.compact(4);
@@ -76,7 +76,7 @@ describe('a watch', () => {
   });
 
   it('a watch ends when it is returned, when its signal aborts, or when its member closes', async () => {
-    const member = await startOne();
+    const member = await startTestMember();
     const controller = new AbortController();
     const aborted = take(member.watch('key', { signal: controller.signal }), 1);
     const stopped = take(member.watch('key'), 1);
@@ -111,14 +111,14 @@ describe('a watch', () => {
   });
 
   it('watching an empty key is rejected', async () => {
-    const member = await startOne();
+    const member = await startTestMember();
     expect(() => member.watch('')).toThrow(expect.objectContaining({ code: 'EmptyKey' }));
   });
 
   it('watches on all members see the same events', async () => {
     const network = new LocalNetwork();
     const members = ['a', 'b', 'c'].map((name, i) => ({ name, id: i + 1 }));
-    const all = await Promise.all(members.map(({ name }) => startOne({ name, members, network })));
+    const all = await Promise.all(members.map(({ name }) => startTestMember({ name, members, network })));
     const watches = all.map((member) => member.watch({ prefix: '' }, { fromRevision: 2 }));
     for (let i = 0; i < 20; i++) await all[i % 3]?.put(`key ${i}`, `${i}`);
     const expected = Array.from({ length: 20 }, (_, i) => `${i + 2} key ${i}=${i}`);

@@ -69,9 +69,9 @@ export class WatchedEvents implements AsyncIterableIterator<WatchedEvent, void, 
   }
 
   async #startOnceCaughtUp(catchUp: Pick<CatchUp, 'isBehind' | 'nextPoll'>, options: WatchOptions): Promise<void> {
-    const isWanted = (): boolean => !this.#isEnded && !this.#watches.isStopped && this.#signal?.aborted !== true;
-    while (isWanted() && catchUp.isBehind) await catchUp.nextPoll();
-    if (!isWanted()) return;
+    const isStillOpen = (): boolean => !this.#isEnded && !this.#watches.isStopped && this.#signal?.aborted !== true;
+    while (isStillOpen() && catchUp.isBehind) await catchUp.nextPoll();
+    if (!isStillOpen()) return;
     this.#watch.close();
     this.#watch = this.#watches.open(options, () => this.#onReadable());
   }

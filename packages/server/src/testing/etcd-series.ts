@@ -1,7 +1,7 @@
 /**
  * Metrics that etcd's own dashboard and alerts read, except `up`, which Prometheus creates. The expressions are from
  * etcd-io/etcd: contrib/mixin/dashboards/targets.libsonnet at 7c04798b041b and contrib/mixin/alerts/alerts.libsonnet at
- * 19a6baf236a5. The older dashboard 3070 of grafana.com also reads `LEGACY`.
+ * 19a6baf236a5. The older dashboard 3070 of grafana.com also reads `LEGACY_SERIES`.
  */
 export type SeriesType = 'gauge' | 'counter' | 'histogram';
 
@@ -14,7 +14,7 @@ export interface Series {
   readonly labels?: readonly string[];
 }
 
-export const DASHBOARD: readonly Series[] = [
+export const DASHBOARD_SERIES: readonly Series[] = [
   { name: 'etcd_server_has_leader', type: 'gauge', moves: 'steady' },
   { name: 'etcd_server_leader_changes_seen_total', type: 'counter', moves: 'steady' },
   { name: 'grpc_server_started_total', type: 'counter', moves: 'up', labels: ['grpc_type', 'grpc_service'] },
@@ -41,7 +41,7 @@ export const DASHBOARD: readonly Series[] = [
 ];
 
 /** Metrics used by older dashboards and hand-written queries. */
-export const LEGACY: readonly Series[] = [
+export const LEGACY_SERIES: readonly Series[] = [
   { name: 'etcd_server_proposals_committed_total', type: 'gauge', moves: 'up' },
   { name: 'etcd_server_proposals_applied_total', type: 'gauge', moves: 'up' },
   { name: 'etcd_server_proposals_pending', type: 'gauge', moves: 'steady' },

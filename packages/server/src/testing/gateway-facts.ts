@@ -4,7 +4,7 @@
  */
 const base64 = (text: string): string => Buffer.from(text).toString('base64');
 const LEASE = '7587862072907233792';
-const HOLDER = BigInt(LEASE).toString(16);
+const LEASE_HEX = BigInt(LEASE).toString(16);
 const IS_NEW = { target: 'CREATE', key: base64('q'), create_revision: 0 };
 
 /** Each request is an object or a raw body. For an endless stream, `lines` says how many lines to read. */
@@ -44,7 +44,7 @@ const REQUESTS: readonly (readonly [path: string, request: object | string, line
   ['/v3/maintenance/transfer-leadership', { targetID: 1 }],
   ['/v3/lock/lock', { name: base64('l'), lease: LEASE }],
   ['/v3/lock/lock', { name: base64('l'), lease: 5 }],
-  ['/v3/lock/unlock', { key: base64(`l/${HOLDER}`) }],
+  ['/v3/lock/unlock', { key: base64(`l/${LEASE_HEX}`) }],
   ['/v3/election/leader', { name: base64('e') }],
   ['/v3/election/campaign', { name: base64('e'), value: base64('v'), lease: LEASE }],
   ['/v3/election/leader', { name: base64('e') }],

@@ -12,7 +12,7 @@ import type {
   Alarms,
   Store,
   StoreOrigin,
-  StoreReading,
+  StartedRead,
   StoreReadOptions,
   StoreResponse,
   StoreStatus,
@@ -47,7 +47,7 @@ export class MemoryStore implements Store {
 
   async propose(request: KvRequest, { signal }: ProposeOptions = {}): Promise<StoreResponse> {
     checkRequest(request, this.limits);
-    await this.#gate(signal);
+    await this.#injectFaults(signal);
     this.#index++;
     const result = this.machine.apply({
       term: 7,
@@ -65,15 +65,15 @@ export class MemoryStore implements Store {
     return { ...position, result: result.type === 'long' ? await readWholeRange(result, options) : result };
   }
 
-  async begin(request: KvRequest, { serializable = false, signal }: StoreReadOptions = {}): Promise<StoreReading> {
+  async begin(request: KvRequest, { serializable = false, signal }: StoreReadOptions = {}): Promise<StartedRead> {
     checkRequest(request, this.limits);
-    if (!serializable) await this.#gate(signal);
+    if (!serializable) await this.#injectFaults(signal);
     const result = this.machine.read(request);
     return { term: 7, index: this.#index, result: result.type === 'steps' ? await completeQuery(result, {}) : result };
   }
 
   async confirm({ signal }: CallOptions): Promise<void> {
-    await this.#gate(signal);
+    await this.#injectFaults(signal);
   }
 
   refusal(): null {
@@ -146,7 +146,7 @@ export class MemoryStore implements Store {
     ];
   }
 
-  async #gate(signal: AbortSignal | undefined): Promise<void> {
+  async #injectFaults(signal: AbortSignal | undefined): Promise<void> {
     if (this.stuck) await new Promise((resolve) => signal?.addEventListener('abort', resolve, { once: true }));
     if (this.failure !== null) throw new PolderError(this.failure, 'as the test asked');
     if (signal?.aborted === true) throw new PolderError('Timeout', 'the deadline has passed');

@@ -10,8 +10,8 @@ import { freePort } from '@polder/test-support/ports';
 
 const TIMEOUT_MS = 30_000;
 const EMPTY_BYTES = new Uint8Array(0);
-const UNKNOWN = 5n;
-const LEASE = 7n;
+const UNKNOWN_ID = 5n;
+const LEASE_ID = 7n;
 const MAX_TTL = 9_000_000_000n;
 
 /** Sends a request and records its response. `what` labels the recorded line. */
@@ -57,10 +57,10 @@ async function probeLeases(probe: Probe): Promise<void> {
   await grant('a lease with the longest time', { ID: 3n, TTL: MAX_TTL });
   await grant('a lease with a longer time', { ID: 4n, TTL: MAX_TTL + 1n });
   await grant('a lease with a negative id', { ID: -1n, TTL: 60n });
-  await grant('a lease', { ID: LEASE, TTL: 60n });
-  await grant('the same lease again', { ID: LEASE, TTL: 60n });
+  await grant('a lease', { ID: LEASE_ID, TTL: 60n });
+  await grant('the same lease again', { ID: LEASE_ID, TTL: 60n });
   for (const [what, ID] of [
-    ['an unknown lease', UNKNOWN],
+    ['an unknown lease', UNKNOWN_ID],
     ['lease 0', 0n],
   ]) {
     await probe(`revoke ${what}`, 'Lease/LeaseRevoke', rpc.LeaseRevokeRequest, { ID });
@@ -102,11 +102,11 @@ async function probeMaintenance(probe: Probe): Promise<void> {
       return `${alarms.length} alarms`;
     });
   await alarm('alarms', {});
-  await alarm('end an alarm that nobody raised', { action: 2, memberID: UNKNOWN, alarm: 1 });
-  await alarm('raise an alarm', { action: 1, memberID: UNKNOWN, alarm: 1 });
+  await alarm('end an alarm that nobody raised', { action: 2, memberID: UNKNOWN_ID, alarm: 1 });
+  await alarm('raise an alarm', { action: 1, memberID: UNKNOWN_ID, alarm: 1 });
   await probe('put without space', 'KV/Put', rpc.PutRequest, { key: utf8('k') });
   await probe('a lease without space', 'Lease/LeaseGrant', rpc.LeaseGrantRequest, { TTL: 60n });
-  await alarm('end the alarm', { action: 2, memberID: UNKNOWN, alarm: 1 });
+  await alarm('end the alarm', { action: 2, memberID: UNKNOWN_ID, alarm: 1 });
 }
 
 async function probeMembers(probe: Probe): Promise<void> {
@@ -118,7 +118,7 @@ async function probeMembers(probe: Probe): Promise<void> {
   const moveLeaderTo = (what: string, targetID: bigint): Promise<Uint8Array> =>
     probe(`make ${what} the leader`, 'Maintenance/MoveLeader', rpc.MoveLeaderRequest, { targetID });
   await moveLeaderTo('the leader', ownId);
-  await moveLeaderTo('an unknown member', UNKNOWN);
+  await moveLeaderTo('an unknown member', UNKNOWN_ID);
   await moveLeaderTo('nobody', 0n);
   const unusedUrl = `http://127.0.0.1:${await freePort()}`;
   for (const [what, peerURLs] of [
@@ -132,7 +132,7 @@ async function probeMembers(probe: Probe): Promise<void> {
     await probe(`add a member with ${what}`, 'Cluster/MemberAdd', rpc.MemberAddRequest, { peerURLs });
   }
   await probe('move an unknown member', 'Cluster/MemberUpdate', rpc.MemberUpdateRequest, {
-    ID: UNKNOWN,
+    ID: UNKNOWN_ID,
     peerURLs: [unusedUrl],
   });
   const promote = (what: string, ID: bigint): Promise<Uint8Array> =>
@@ -140,8 +140,8 @@ async function probeMembers(probe: Probe): Promise<void> {
   const remove = (what: string, ID: bigint): Promise<Uint8Array> =>
     probe(`remove ${what}`, 'Cluster/MemberRemove', rpc.MemberRemoveRequest, { ID });
   await promote('a voter', ownId);
-  await promote('an unknown member', UNKNOWN);
-  await remove('an unknown member', UNKNOWN);
+  await promote('an unknown member', UNKNOWN_ID);
+  await remove('an unknown member', UNKNOWN_ID);
   await remove('the only member', ownId);
   const added = rpc.MemberAddResponse.decode(
     await probe('add a learner', 'Cluster/MemberAdd', rpc.MemberAddRequest, { peerURLs: [unusedUrl], isLearner: true }),

@@ -22,7 +22,7 @@ export function startRegistersMember(
 }
 
 /**
- * Starts three members and waits until their registers have joined. With `tcp` they use sockets and files, and allow
+ * Starts three members and waits until each can serve strong reads. With `tcp` they use sockets and files, and allow
  * fault injection.
  */
 export async function startRegistersCluster(
@@ -34,7 +34,10 @@ export async function startRegistersCluster(
   return (await startCluster({ ...layout, timing: TIMING, ...options }, waitUntilJoined)).members;
 }
 
-/** Waits until the member's registers have joined, which in a new cluster requires hearing from all members. */
+/**
+ * Waits until the member can serve strong reads of its registers. In a new cluster, it must first hear from all
+ * members.
+ */
 function waitUntilJoined({ name, registers }: Member): Promise<unknown> {
   return waitFor(`the registers of ${name} to join`, () =>
     registers.read('anything', { level: 'strong', timeoutMs: 2_000 }).catch((error: { code: string }) => {

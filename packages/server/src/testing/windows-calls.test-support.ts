@@ -11,7 +11,7 @@ interface OpenEntry {
 
 const { O_APPEND, O_RDWR, O_WRONLY } = constants;
 
-function failure(code: string, call: string, path: string): Error {
+function createFsError(code: string, call: string, path: string): Error {
   return Object.assign(new Error(`${code}: ${call} '${path}'`), { code });
 }
 
@@ -27,18 +27,18 @@ export class WindowsCalls {
     open: (async (path: string, flags: number, mode?: number) => {
       const isLocked = (flags & UV_FS_O_EXLOCK) !== 0;
       const others = this.#handlesAt(path);
-      if (others.some((each) => each.isLocked || isLocked)) throw this.#refuse('EBUSY', 'open', path);
+      if (others.some((each) => each.isLocked || isLocked)) throw this.#recordRejection('EBUSY', 'open', path);
       const writes = (flags & (O_RDWR | O_WRONLY)) !== 0;
-      if (writes && this.readOnly.has(resolve(path))) throw this.#refuse('EPERM', 'open', path);
+      if (writes && this.readOnly.has(resolve(path))) throw this.#recordRejection('EPERM', 'open', path);
       const isDirectory = await fs.stat(path).then(
         (stats) => stats.isDirectory(),
         () => false,
       );
       const handle = await fs.open(path, isDirectory ? constants.O_RDONLY : flags & ~UV_FS_O_EXLOCK, mode);
-      return this.#guard(handle, { path: resolve(path), isLocked }, writes, (flags & O_APPEND) !== 0);
+      return this.#wrapHandle(handle, { path: resolve(path), isLocked }, writes, (flags & O_APPEND) !== 0);
     }) as typeof fs.open,
     rename: (async (from: string, to: string) => {
-      if (this.#handlesAt(to).length > 0) throw this.#refuse('EPERM', 'rename', to);
+      if (this.#handlesAt(to).length > 0) throw this.#recordRejection('EPERM', 'rename', to);
       await fs.rename(from, to);
       for (const each of this.#handlesAt(from)) {
         this.opened.delete(each);
@@ -47,24 +47,24 @@ export class WindowsCalls {
     }) as typeof fs.rename,
     // On Windows, a deleted file keeps its name until it is closed, and cannot be opened again.
     unlink: (async (path: string) => {
-      if (this.#handlesAt(path).length > 0) throw this.#refuse('EBUSY', 'unlink', path);
+      if (this.#handlesAt(path).length > 0) throw this.#recordRejection('EBUSY', 'unlink', path);
       await fs.unlink(path);
     }) as typeof fs.unlink,
   };
 
-  #guard(handle: fs.FileHandle, opened: OpenEntry, writes: boolean, appends: boolean): fs.FileHandle {
+  #wrapHandle(handle: fs.FileHandle, opened: OpenEntry, writes: boolean, appends: boolean): fs.FileHandle {
     this.opened.add(opened);
     const close = handle.close.bind(handle);
-    const forWriting =
+    const requireWriteAccess =
       <Args extends unknown[], Result>(name: string, call: (...args: Args) => Promise<Result>) =>
       async (...args: Args): Promise<Result> => {
-        if (!writes || (appends && name === 'ftruncate')) throw this.#refuse('EPERM', name, opened.path);
+        if (!writes || (appends && name === 'ftruncate')) throw this.#recordRejection('EPERM', name, opened.path);
         return call.apply(handle, args);
       };
     return Object.assign(handle, {
-      sync: forWriting('fsync', handle.sync),
-      datasync: forWriting('fdatasync', handle.datasync),
-      truncate: forWriting('ftruncate', handle.truncate),
+      sync: requireWriteAccess('fsync', handle.sync),
+      datasync: requireWriteAccess('fdatasync', handle.datasync),
+      truncate: requireWriteAccess('ftruncate', handle.truncate),
       close: async () => {
         this.opened.delete(opened);
         await close();
@@ -76,8 +76,8 @@ export class WindowsCalls {
     return [...this.opened].filter((each) => each.path === resolve(path));
   }
 
-  #refuse(code: string, call: string, path: string): Error {
+  #recordRejection(code: string, call: string, path: string): Error {
     this.refused.push(`${code} ${call}`);
-    return failure(code, call, path);
+    return createFsError(code, call, path);
   }
 }

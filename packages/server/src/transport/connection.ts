@@ -14,7 +14,7 @@ import {
   checkVersion,
   decodeHello,
   decodeRejection,
-  type Expectation,
+  type HandshakeExpectation,
   encodeHelloAndGreeting,
   encodeRejection,
   type HandshakeRejection,
@@ -36,9 +36,9 @@ export interface ConnectionOptions {
    */
   readonly dialled: boolean;
   readonly ours: Omit<Hello, 'to'>;
-  /** Extra data about this side, sent right after its hello. */
+  /** The greeting: a frame of admission data that is sent right after this side's hello frame. */
   readonly greeting?: Uint8Array;
-  readonly expect: Expectation;
+  readonly expect: HandshakeExpectation;
   /** The member that was dialled, or `ANYONE`; 0 on the listening side. */
   readonly to: number;
   readonly counters: TransportCounters;

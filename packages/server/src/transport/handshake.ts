@@ -1,7 +1,10 @@
 /**
  * The handshake between members. Both sides begin with a preamble that is the same in all versions (magic, version),
- * followed by a hello frame. The accepting side may send a rejection instead. A hello contains the id of the data
- * directory, so a member with a new directory is recognized (zoo rule R26).
+ * followed by a hello frame that identifies the sender. The dialling side may add a greeting, which is a frame of
+ * admission data. The accepting side may send a rejection instead of its hello.
+ *
+ * A hello contains the id of the sender's data directory, so that a member that has lost its data is recognized (R26 in
+ * the zoo, the catalog of known bugs).
  */
 import { assert, ByteReader, ByteWriter, PolderError, utf8, wrapFrame } from '@polder/core';
 import { CHANNELS } from '../base/channels.ts';
@@ -118,12 +121,12 @@ export function preambleVersion(preamble: Uint8Array): number | null {
   return (preamble[6] as number) + (preamble[7] as number) * 0x100;
 }
 
-export interface Expectation {
+export interface HandshakeExpectation {
   readonly cluster: string;
   readonly member: number;
   /** Returns why the other side is rejected, or null. `greeting` is the frame that followed its hello. */
   readonly checkPeer: (hello: Hello, greeting: Uint8Array | null) => HandshakeRejection | null;
-  /** Returns the rejection to send if peers may still know this member under another id, or null. */
+  /** While this member changes its id, returns the rejection for peers that dial its old id. Otherwise returns null. */
   readonly renumbering?: () => HandshakeRejection | null;
 }
 
@@ -135,11 +138,11 @@ export function checkVersion(version: number): HandshakeRejection | null {
   };
 }
 
-export function checkHello(hello: Hello, expect: Expectation, greeting: Uint8Array | null): HandshakeRejection | null {
+export function checkHello(hello: Hello, expect: HandshakeExpectation, greeting: Uint8Array | null): HandshakeRejection | null {
   if (hello.cluster !== expect.cluster) {
     return {
       code: 'WrongCluster',
-      message: `Member ${hello.member} belongs to cluster ${quoted(hello.cluster)}, and this one to ${quoted(expect.cluster)}. Check the peer addresses.`,
+      message: `Member ${hello.member} belongs to cluster ${quoteClusterName(hello.cluster)}, and this one to ${quoteClusterName(expect.cluster)}. Check the peer addresses.`,
     };
   }
   if (hello.to !== expect.member && hello.to !== ANYONE) {
@@ -172,7 +175,7 @@ export function wrongDirectoryRejection({ member, directory }: Hello, known: num
   return { code: 'DirectoryMismatch', message };
 }
 
-function quoted(name: string): string {
+function quoteClusterName(name: string): string {
   return JSON.stringify(name.slice(0, MAX_CLUSTER_BYTES));
 }
 

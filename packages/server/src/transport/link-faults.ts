@@ -79,7 +79,7 @@ export interface LinkRule {
   /** Name of a member, or '*' for all peers. */
   readonly peer: string;
   readonly direction: 'in' | 'out' | 'both';
-  /** `lie` makes the member Byzantine towards all peers, which only PBFT tolerates. */
+  /** The mode `lie` makes the member send Byzantine messages to all peers, which only PBFT tolerates. */
   readonly mode: 'block' | 'delay' | 'drop' | 'lie' | 'clear';
   readonly delayMs?: number;
   /** Fraction of messages to drop, from 0 to 1. */

@@ -15,7 +15,7 @@ export interface TransportLogger {
 /** Rate-limits identical warnings, and logs the suppressed ones at debug level. `clear` resets the limit. */
 export class RateLimitedLogger implements TransportLogger {
   readonly #logger: TransportLogger;
-  readonly #warnedMs = new Map<string, number>();
+  readonly #lastWarningMs = new Map<string, number>();
 
   constructor(logger: TransportLogger) {
     this.#logger = logger;
@@ -31,14 +31,14 @@ export class RateLimitedLogger implements TransportLogger {
 
   warn(fields: object, message: string): void {
     const nowMs = performance.now();
-    if (nowMs < (this.#warnedMs.get(message) ?? Number.NEGATIVE_INFINITY) + MIN_INTERVAL_MS)
+    if (nowMs < (this.#lastWarningMs.get(message) ?? Number.NEGATIVE_INFINITY) + MIN_INTERVAL_MS)
       return this.debug(fields, message);
-    if (this.#warnedMs.size >= MAX_MESSAGES) this.clear();
-    this.#warnedMs.set(message, nowMs);
+    if (this.#lastWarningMs.size >= MAX_MESSAGES) this.clear();
+    this.#lastWarningMs.set(message, nowMs);
     this.#logger.warn(fields, message);
   }
 
   clear(): void {
-    this.#warnedMs.clear();
+    this.#lastWarningMs.clear();
   }
 }

@@ -1,6 +1,6 @@
 /**
  * What other members need to know about a member: its name and addresses. The cluster configuration stores this as the
- * member's opaque context. A process also sends it in its hello, even before it is a member.
+ * member's opaque context. A process also sends it in the peer handshake, even before it is a member.
  */
 import { ByteReader, ByteWriter, PolderError, withReplacementStage } from '@polder/core';
 
@@ -39,12 +39,12 @@ export function readMemberContext(reader: ByteReader): MemberContext {
   const [name, peerHost, clientHost] = [reader.string(), reader.string(), reader.string()];
   const [peerPort, clientPort] = [reader.varint(), reader.varint()];
   const isValid =
-    isShort(name) && isShort(peerHost) && isShort(clientHost) && peerPort <= 65_535 && clientPort <= 65_535;
+    isWithinLimit(name) && isWithinLimit(peerHost) && isWithinLimit(clientHost) && peerPort <= 65_535 && clientPort <= 65_535;
   if (!isValid)
     throw new PolderError('MalformedBytes', 'A member’s addresses are invalid. It may run another version.');
   return { name, peerHost, peerPort, clientHost, clientPort };
 }
 
-function isShort(text: string): boolean {
+function isWithinLimit(text: string): boolean {
   return Buffer.byteLength(text) <= TEXT_BYTES_MAX;
 }

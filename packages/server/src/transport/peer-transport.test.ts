@@ -56,7 +56,7 @@ class TestPeer {
 }
 
 const peerAddress = (id: number, peer: TestPeer) => ({ id, host: '127.0.0.1', port: peer.transport.port });
-const ABOUT = { name: 'm2', peerHost: '127.0.0.1', peerPort: 1, clientHost: '127.0.0.1', clientPort: 2 };
+const MEMBER_CONTEXT = { name: 'm2', peerHost: '127.0.0.1', peerPort: 1, clientHost: '127.0.0.1', clientPort: 2 };
 
 const openTransports: PeerTransport[] = [];
 const sockets: Socket[] = [];
@@ -97,7 +97,7 @@ function sendRaw(port: number, bytes: Uint8Array): Promise<Buffer> {
 }
 
 const hello = (to: number, member = 2): Uint8Array =>
-  encodeHello({ cluster: 'test', member, directory: 200, to, about: ABOUT, joins: false });
+  encodeHello({ cluster: 'test', member, directory: 200, to, about: MEMBER_CONTEXT, joins: false });
 
 test('frames arrive complete and in order, with sender, directory and channel', async () => {
   const { one, two } = await connectPair();
@@ -145,7 +145,7 @@ test('a member that answers at the wrong address is rejected', async () => {
   expect(three.transport.counters.WrongMember).toBeGreaterThan(0);
 });
 
-test('a process with another directory never replaces the known one, and learns why (R26)', async () => {
+test('a process with another data directory cannot displace the connected member, and learns why (R26)', async () => {
   const { one, two } = await connectPair({ directoryOf: (member) => (member === 2 ? 200 : 0) });
   await one.until(() => one.transport.reachable().includes(2));
   const impostor = new TestPeer(2, [], { directory: 999 });
@@ -176,7 +176,7 @@ test('another protocol version is rejected with a message', async () => {
   const one = new TestPeer(1, [2]);
   await one.transport.listen();
   const bytes = encodeHello(
-    { cluster: 'test', member: 2, directory: 200, to: 1, about: ABOUT, joins: false },
+    { cluster: 'test', member: 2, directory: 200, to: 1, about: MEMBER_CONTEXT, joins: false },
     PROTOCOL_VERSION + 1,
   );
   const response = await sendRaw(one.transport.port, bytes);
@@ -267,8 +267,8 @@ test('a link that is blocked in one direction works in the other', async () => {
 });
 
 test('a lossy link drops the configured fraction of frames, and a slow one delays them without loss', async () => {
-  let draw = 0;
-  const { one, two } = await connectPair({ random: () => (draw++ % 2 === 0 ? 0.1 : 0.9) });
+  let randomCalls = 0;
+  const { one, two } = await connectPair({ random: () => (randomCalls++ % 2 === 0 ? 0.1 : 0.9) });
   one.transport.setLink(2, 'out', { type: 'drop', rate: 0.5 });
   for (let i = 0; i < 10; i++) one.transport.send(2, utf8(`${i}`));
   await two.until(() => two.received.length === 5);
@@ -334,15 +334,15 @@ test('a member that falls silent right after it has connected is disconnected', 
 });
 
 test('an unanswered connection attempt times out and is retried, instead of waiting for TCP backoff', async () => {
-  let isLost = false;
+  let hasLostFirstAttempt = false;
   const connectToBlackHole = (): Socket => {
-    isLost = true;
+    hasLostFirstAttempt = true;
     const socket = connect({ host: 'lost.invalid', port: 1, lookup: () => undefined });
     // Simulates a successful DNS lookup followed by an unanswered SYN.
     process.nextTick(() => socket.emit('connectionAttempt'));
     return socket;
   };
-  const connectLosingFirst = (address: Address): Socket => (isLost || address.port === 1 ? PLAIN_TCP.connect(address) : connectToBlackHole());
+  const connectLosingFirst = (address: Address): Socket => (hasLostFirstAttempt || address.port === 1 ? PLAIN_TCP.connect(address) : connectToBlackHole());
   const sockets = { ...PLAIN_TCP, connect: connectLosingFirst };
   const { one } = await createPair({ sockets });
   await one.until(() => one.transport.reachable().includes(2));
@@ -444,7 +444,7 @@ test('two processes with the same id do not connect', async () => {
   await one.transport.listen();
   const response = await sendRaw(
     one.transport.port,
-    encodeHello({ cluster: 'test', member: 1, directory: 900, to: 1, about: ABOUT, joins: false }),
+    encodeHello({ cluster: 'test', member: 1, directory: 900, to: 1, about: MEMBER_CONTEXT, joins: false }),
   );
   expect(response.toString('latin1')).toContain('Give each process its own number');
 });

@@ -7,7 +7,7 @@ import { Connection } from './connection.ts';
 import { newCounters, type PeerTraffic, type TransportCounters } from './counters.ts';
 import {
   ANYONE,
-  type Expectation,
+  type HandshakeExpectation,
   type HandshakeRejection,
   type Hello,
   MAX_CLUSTER_BYTES,
@@ -51,7 +51,7 @@ export interface PeerTransportOptions {
   readonly port: number;
   /** The address to listen on, if it differs from the advertised `host` and `port`. */
   readonly listenOn?: Address | undefined;
-  /** Further fields of this process's hello. */
+  /** The name and client address that this process sends in its hello, the first frame of the handshake. */
   readonly about: Pick<MemberContext, 'name' | 'clientHost' | 'clientPort'>;
   /** Whether this process waits to be added to a running cluster. Default: no. */
   readonly joins?: () => boolean;
@@ -62,16 +62,19 @@ export interface PeerTransportOptions {
   /** Called synchronously from the socket's data event. `channel` is 0 unless the sender chose another one. */
   readonly onFrame: (from: number, directory: number, frame: Uint8Array, channel: number) => void;
   /**
-   * Returns the data directory that the cluster has registered for a member (zoo rule R26), or 0 if there is none yet.
+   * Returns the id of the data directory that the cluster has registered for a member, or 0 if there is none yet. See
+   * R26 in the zoo, the catalog of known bugs.
    */
   readonly directoryOf?: (member: number) => number;
   /** Decides which members of this cluster may talk to this one. Default: all. */
   readonly admission?: {
-    /** Returns the extra data that this member sends after its hello. */
+    /** Returns the greeting: a frame of admission data that this member sends after its hello. */
     greeting(): Uint8Array;
     /** Returns why a connecting member is rejected, or null. `greeting` is the frame that followed its hello. */
     refusal(hello: Hello, greeting: Uint8Array | null): HandshakeRejection | null;
-    /** Returns the rejection to send if peers may still know this member under another id, or null. */
+    /**
+     * While this member changes its id, returns the rejection for peers that dial its old id. Otherwise returns null.
+     */
     renumbering?(): HandshakeRejection | null;
   };
   /** Called when the outgoing connection to a peer opens or closes. */
@@ -161,7 +164,7 @@ export class PeerTransport implements Network {
       peer.setAddresses([{ host, port }, ...others]);
       if (this.#state === 'listening') peer.startDialling();
     }
-    for (const peer of this.#peers.values()) if (!ids.has(peer.id)) this.#forget(peer);
+    for (const peer of this.#peers.values()) if (!ids.has(peer.id)) this.#demoteOrRemove(peer);
   }
 
   /**
@@ -195,7 +198,7 @@ export class PeerTransport implements Network {
         onRejected: ({ code, message }) => fail(code, message),
         onClose: () => {
           clearTimeout(timer);
-          // A member of the first release closes the connection without sending a greeting.
+          // A member that runs Polder's first release closes the connection without sending a greeting.
           if (found !== null) resolve(found);
           else fail('NotReachable', failureReason);
         },
@@ -229,7 +232,7 @@ export class PeerTransport implements Network {
   }
 
   /** Demotes a removed member to a guest while it stays connected, so that it can still be notified of its removal. */
-  #forget(peer: Peer): void {
+  #demoteOrRemove(peer: Peer): void {
     peer.known = false;
     if (peer.incoming !== null) return;
     this.#peers.delete(peer.id);
@@ -286,7 +289,7 @@ export class PeerTransport implements Network {
 
   /** Injects a fault into one link, or removes it. */
   setLink(to: number, direction: LinkDirection, fault: LinkFault): void {
-    const peer = this.#peer(to, 'links lead to peers');
+    const peer = this.#requirePeer(to, 'links lead to peers');
     if (direction !== 'out') peer.inbound.set(fault);
     if (direction !== 'in') peer.outbound.set(fault);
     this.#options.logger.info({ peer: to, direction, fault }, 'link fault set');
@@ -311,7 +314,7 @@ export class PeerTransport implements Network {
     if (wasListening) await new Promise<void>((resolve) => this.#server.close(() => resolve()));
   }
 
-  #peer(id: number, reason: string): Peer {
+  #requirePeer(id: number, reason: string): Peer {
     const peer = this.#peers.get(id);
     assert(peer !== undefined, reason);
     return peer;
@@ -344,7 +347,7 @@ export class PeerTransport implements Network {
         if (!opened) this.#pendingHandshakes--;
         if (peer?.incoming !== connection) return;
         peer.incoming = null;
-        if (!peer.known) this.#forget(peer);
+        if (!peer.known) this.#demoteOrRemove(peer);
       },
     };
     const refusal = (hello: Hello, greeting: Uint8Array | null) =>
@@ -363,8 +366,8 @@ export class PeerTransport implements Network {
       return wrongMember(`This member also has the number ${member}. Give each process its own number.`);
     }
     const peer = this.#peers.get(member);
-    // The certificate proves the sender's host, and the configuration has the member's host. So no member can pretend
-    // to be another.
+    // Compare the host in the sender's certificate with the member's configured host, so that no member can impersonate
+    // another.
     const hosts = peer?.known === true ? peer.hosts : [about.peerHost];
     if (!hosts.some((host) => this.#sockets.isAt(socket, host))) return wrongHostRejection(member, hosts);
     if (peer === undefined) {
@@ -388,7 +391,7 @@ export class PeerTransport implements Network {
     return peer;
   }
 
-  #connectionOptions(socket: Socket, checkPeer: Expectation['checkPeer']) {
+  #connectionOptions(socket: Socket, checkPeer: HandshakeExpectation['checkPeer']) {
     const { cluster, member, directory, host, about, joins, logger, admission } = this.#options;
     const { port } = this.#options;
     const peerPort = port === 0 && this.#state === 'listening' ? this.port : port;

@@ -44,7 +44,7 @@ export class Peer {
   readonly inbound: FaultyLink;
   readonly outbound: FaultyLink;
   /**
-   * Whether the peer is in this member's configuration. Otherwise it is a guest, which is forgotten when it
+   * Whether the peer is in this member's configuration. Any other peer is a guest, and is forgotten when it
    * disconnects.
    */
   known: boolean;

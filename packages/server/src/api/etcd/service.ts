@@ -25,7 +25,7 @@ import {
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 import { FOR_USERS, isReadOnly, isSerializable, type KvRequest, type KvResponse } from '@polder/core/kv';
 import { unwrapResponse } from '../../store/kv-errors.ts';
-import type { LeaseOperations, MembershipOperations, Store, StoreReading } from '../../store/store.ts';
+import type { LeaseOperations, MembershipOperations, Store, StartedRead } from '../../store/store.ts';
 import type { LongResponse } from '../grpc/long-response.ts';
 import type { GrpcMethod, UnaryHandler } from '../grpc/server.ts';
 import { alarmMethod, listStatusErrors } from './alarms.ts';
@@ -107,7 +107,7 @@ function kvMethod<Wire, Type extends KvResponse['type']>(
   type: Type,
   encode: (response: Extract<KvResponse, { type: Type }>, signal: AbortSignal) => ResponseBytes,
 ): [string, GrpcMethod] {
-  const respond = ({ result }: StoreReading, signal: AbortSignal): ResponseBytes =>
+  const respond = ({ result }: StartedRead, signal: AbortSignal): ResponseBytes =>
     result.type === 'long'
       ? LongRangeResponse.of(result, headerFields(store, result.revision), signal)
       : encode(unwrapResponse(result, type), signal);
@@ -119,7 +119,7 @@ function kvMethod<Wire, Type extends KvResponse['type']>(
       const request = fromWire(decode(requests, message));
       const readOnly = isReadOnly(request);
       if (!readOnly && message.length > store.limits.requestBytes) throw etcdError('requestTooLarge');
-      const outcome: StoreReading | Promise<StoreReading> = readOnly
+      const outcome: StartedRead | Promise<StartedRead> = readOnly
         ? store.begin(request, { serializable: isSerializable(request), signal })
         : store.propose(request, { signal });
       if (outcome instanceof Promise)

@@ -28,7 +28,7 @@ export class LeaseKeeper {
   readonly #lessor: Lessor;
   readonly #network: Network;
   readonly #closed = new AbortController();
-  readonly #waiting = new Map<number, (seconds: number | null) => void>();
+  readonly #pendingRequests = new Map<number, (seconds: number | null) => void>();
   /**
    * The next request id. It starts at a random value, so that responses from before a restart are not mistaken for new
    * ones.
@@ -118,12 +118,12 @@ export class LeaseKeeper {
     const number = this.#nextRequestId++;
     return new Promise((resolve) => {
       const settle = (seconds: number | null): void => {
-        this.#waiting.delete(number);
+        this.#pendingRequests.delete(number);
         clearTimeout(timer);
         resolve(seconds);
       };
       const timer = setTimeout(() => settle(null), timeoutMs);
-      this.#waiting.set(number, settle);
+      this.#pendingRequests.set(number, settle);
       this.#network.send(leader, encodeLeaseFrame({ type: 'question', number, question: requestType, id }));
     });
   }
@@ -133,7 +133,7 @@ export class LeaseKeeper {
     if (frame === null) return;
     const { number } = frame;
     if (frame.type === 'answer') {
-      this.#waiting.get(number)?.(frame.seconds);
+      this.#pendingRequests.get(number)?.(frame.seconds);
       return;
     }
     void this.#serve(frame.question, frame.id, RESPONSE_TIMEOUT_MS).then((seconds) => {
@@ -144,7 +144,7 @@ export class LeaseKeeper {
   #close(): void {
     const message = 'The lease is lost: its member has stopped. Grant another lease, and write its keys again.';
     this.#closed.abort(new PolderError('LeaseLost', message));
-    for (const settle of [...this.#waiting.values()]) settle(null);
+    for (const settle of [...this.#pendingRequests.values()]) settle(null);
   }
 }
 

@@ -53,8 +53,8 @@ describe('a held lease', () => {
     }
     expect(await leader.get('service/a')).toBeNull();
     expect(held.lost.aborted).toBe(false);
-    const late = leader.put('service/a', 'here', { lease: held });
-    await expect(late).rejects.toMatchObject({ code: 'LeaseNotFound', outcome: 'notApplied' });
+    const putAfterClose = leader.put('service/a', 'here', { lease: held });
+    await expect(putAfterClose).rejects.toMatchObject({ code: 'LeaseNotFound', outcome: 'notApplied' });
   });
 
   it('watches see the deletion of all of a lease’s keys at one revision', async () => {
@@ -84,9 +84,9 @@ describe('a held lease', () => {
     const lease = await leader.grantLease({ ttlSeconds: 1 });
     await leader.put('mine', '', { lease });
     network.cut(leader.name);
-    const gone = waitForDeletion(followers[0], 'mine').then(() => lease.lost.aborted);
+    const wasLostBeforeDeletion = waitForDeletion(followers[0], 'mine').then(() => lease.lost.aborted);
     expect(await waitForLoss(lease)).toMatchObject({ code: 'LeaseLost' });
-    expect(await gone).toBe(true);
+    expect(await wasLostBeforeDeletion).toBe(true);
   });
 
   it('a lease survives a leader failure', async () => {

@@ -30,8 +30,8 @@ export interface TlsFiles {
    */
   readonly allowedHostname?: string;
   /**
-   * Cipher suites of TLS 1.2, such as `TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256`. Those of TLS 1.3 are always allowed. Default:
-   * those of Node.
+   * Allowed TLS 1.2 cipher suites, such as `TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256`. TLS 1.3 suites are always allowed.
+   * Default: those of Node.
    */
   readonly cipherSuites?: readonly string[];
 }
@@ -73,7 +73,7 @@ export class Certificates {
   readonly #files: TlsFiles & Pick<PeerTlsFiles, 'allowedCn'>;
   #current: Credentials;
   /** The current problem with the files, so that it is logged only once. */
-  #problem = '';
+  #loggedProblem = '';
   readonly #revocations: Revocations | null;
 
   /** Loads and validates the files. Throws `InvalidCertificate`, which names the file and says what to do. */
@@ -116,13 +116,13 @@ export class Certificates {
     try {
       const found = readCredentials(this.#files);
       if (!isSame(found, this.#current)) this.#replace(found);
-      this.#problem = '';
+      this.#loggedProblem = '';
     } catch (error) {
       if (!(error instanceof PolderError)) throw error;
-      if (error.message !== this.#problem) {
+      if (error.message !== this.#loggedProblem) {
         this.logger.warn({ code: error.code }, `${error.message}. The previous certificates remain in use until then`);
       }
-      this.#problem = error.message;
+      this.#loggedProblem = error.message;
     }
     return this.#current;
   }
@@ -173,12 +173,12 @@ export class Certificates {
 }
 
 function readCredentials({ certFile, keyFile, trustedCaFile }: TlsFiles): Credentials {
-  const cert = read(certFile, 'the certificate');
-  const key = read(keyFile, 'the private key');
-  return trustedCaFile === undefined ? { cert, key } : { cert, key, ca: read(trustedCaFile, 'the CA’s certificate') };
+  const cert = readPemFile(certFile, 'the certificate');
+  const key = readPemFile(keyFile, 'the private key');
+  return trustedCaFile === undefined ? { cert, key } : { cert, key, ca: readPemFile(trustedCaFile, 'the CA’s certificate') };
 }
 
-function read(path: string, what: string): string {
+function readPemFile(path: string, what: string): string {
   try {
     return readFileSync(path, 'utf8');
   } catch (cause) {

@@ -15,8 +15,8 @@ test.each([
   const signingAlgorithm = { name, ...options };
   const generated = await webcrypto.subtle.generateKey(signingAlgorithm, true, ['sign', 'verify']);
   const keys = generated as webcrypto.CryptoKeyPair;
-  const made = await X509CertificateGenerator.createSelfSigned({ name: 'CN=ca', keys, signingAlgorithm });
-  const ca = new X509Certificate(made.toString('pem'));
+  const caCertificate = await X509CertificateGenerator.createSelfSigned({ name: 'CN=ca', keys, signingAlgorithm });
+  const ca = new X509Certificate(caCertificate.toString('pem'));
   const entries = [{ serialNumber: SERIAL }];
   const list = await X509CrlGenerator.create({
     issuer: 'CN=ca',
@@ -26,8 +26,8 @@ test.each([
   });
   const der = Buffer.from(list.rawData);
   // Add another CA whose key allows only one digest algorithm.
-  const single = { hashAlgorithm: 'sha512', mgf1HashAlgorithm: 'sha512' };
-  const { publicKey } = generateKeyPairSync('rsa-pss', { modulusLength: 2048, ...single });
+  const sha512Only = { hashAlgorithm: 'sha512', mgf1HashAlgorithm: 'sha512' };
+  const { publicKey } = generateKeyPairSync('rsa-pss', { modulusLength: 2048, ...sha512Only });
   const authorities = [{ publicKey } as unknown as X509Certificate, ca];
   expect(readRevocationList(der, authorities)).toMatchObject({ ca, serials: new Set([SERIAL]) });
   const last = der.length - 1;

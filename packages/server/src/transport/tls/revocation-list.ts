@@ -29,8 +29,8 @@ const PEM = /-----BEGIN (?:X509 )?CRL-----([^-]+)-----END (?:X509 )?CRL-----/g;
 
 /** Returns the revocation lists in a file, each in DER. A PEM file can contain several. */
 export function splitLists(file: Buffer): Buffer[] {
-  const texts = [...file.toString('latin1').matchAll(PEM)];
-  return texts.length === 0 ? [file] : texts.map(([, base64 = '']) => Buffer.from(base64, 'base64'));
+  const pemBlocks = [...file.toString('latin1').matchAll(PEM)];
+  return pemBlocks.length === 0 ? [file] : pemBlocks.map(([, base64 = '']) => Buffer.from(base64, 'base64'));
 }
 
 /**
@@ -38,19 +38,19 @@ export function splitLists(file: Buffer): Buffer[] {
  * signed it.
  */
 export function readRevocationList(der: Buffer, authorities: readonly X509Certificate[]): RevocationList | null {
-  const [signed, , signature] = readChildren(der, readElement(der, 0), SEQUENCE);
-  const parts = readChildren(der, signed, SEQUENCE);
+  const [signedPart, , signature] = readChildren(der, readElement(der, 0), SEQUENCE);
+  const parts = readChildren(der, signedPart, SEQUENCE);
   // The version is optional. It is followed by the signature algorithm, the issuer and `thisUpdate`.
   if (parts[0]?.tag === INTEGER) parts.shift();
   const [, , , next, afterNext] = parts;
-  const hasNext = next?.tag === UTC_TIME || next?.tag === GENERALIZED_TIME;
-  const revoked = hasNext ? afterNext : next;
+  const hasNextUpdate = next?.tag === UTC_TIME || next?.tag === GENERALIZED_TIME;
+  const revoked = hasNextUpdate ? afterNext : next;
   const serials = revoked?.tag === SEQUENCE ? readSerials(der, revoked) : new Set<string>();
-  const nextUpdateMs = hasNext ? parseTime(next.tag, readContent(der, next, next.tag)) : Number.POSITIVE_INFINITY;
+  const nextUpdateMs = hasNextUpdate ? parseTime(next.tag, readContent(der, next, next.tag)) : Number.POSITIVE_INFINITY;
   // A bit string begins with the number of unused bits.
   const bytes = readContent(der, signature, BIT_STRING).subarray(1);
-  const data = der.subarray(signed?.at, signed?.end);
-  const ca = authorities.find(({ publicKey }) => isSigned(data, publicKey, bytes));
+  const data = der.subarray(signedPart?.at, signedPart?.end);
+  const ca = authorities.find(({ publicKey }) => isSignatureValid(data, publicKey, bytes));
   return ca === undefined ? null : { ca, serials, nextUpdateMs };
 }
 
@@ -76,7 +76,7 @@ function readSerials(der: Buffer, { from, end }: Element): Set<string> {
 /**
  * Whether the signature is valid. Tries the common signature algorithms instead of parsing the one that the list names.
  */
-function isSigned(data: Buffer, key: KeyObject, signature: Buffer): boolean {
+function isSignatureValid(data: Buffer, key: KeyObject, signature: Buffer): boolean {
   const { asymmetricKeyType: type = '', asymmetricKeyDetails: details } = key;
   // Some keys for RSASSA-PSS allow a single digest, and OpenSSL throws for all others.
   const requiredDigest = details?.hashAlgorithm;
@@ -116,8 +116,8 @@ function readElement(der: Buffer, at: number): Element {
 function parseTime(tag: number, content: Buffer): number {
   const text = content.toString('latin1');
   const century = Number(text.slice(0, 2)) < 50 ? '20' : '19';
-  const whole = tag === UTC_TIME ? century + text : text;
-  const time = Date.parse(whole.replace(/^(\d{4})(\d\d)(\d\d)(\d\d)(\d\d)(\d\d)Z$/, '$1-$2-$3T$4:$5:$6Z'));
+  const withCentury = tag === UTC_TIME ? century + text : text;
+  const time = Date.parse(withCentury.replace(/^(\d{4})(\d\d)(\d\d)(\d\d)(\d\d)(\d\d)Z$/, '$1-$2-$3T$4:$5:$6Z'));
   if (Number.isNaN(time)) throw new RangeError('its date is not valid');
   return time;
 }

@@ -8,7 +8,7 @@ import { Certificates } from './certificates.ts';
 
 let directory: string;
 let authority: TestAuthority;
-let stranger: TestAuthority;
+let otherAuthority: TestAuthority;
 let good: IssuedFiles;
 let bad: IssuedFiles;
 let crlFile: string;
@@ -23,7 +23,7 @@ beforeAll(async () => {
   directory = temporaryDirectory();
   crlFile = join(directory, 'crl.pem');
   authority = await TestAuthority.create(directory);
-  stranger = await TestAuthority.create(directory, 'stranger');
+  otherAuthority = await TestAuthority.create(directory, 'stranger');
   good = await authority.issue('good');
   bad = await authority.issue('bad');
 });
@@ -32,7 +32,7 @@ beforeEach(() => {
   warnings = [];
 });
 
-function open(trustedCaFile = authority.caFile): Certificates {
+function loadCertificates(trustedCaFile = authority.caFile): Certificates {
   return new Certificates({ ...good, trustedCaFile, crlFile }, logger);
 }
 
@@ -42,7 +42,7 @@ function rejectionCode(certificates: Certificates, { certFile }: IssuedFiles): s
 
 test('a list in PEM or DER is used as soon as the file is replaced', async () => {
   await authority.revoke(crlFile, []);
-  const certificates = open();
+  const certificates = loadCertificates();
   expect([rejectionCode(certificates, good), rejectionCode(certificates, bad)]).toEqual([null, null]);
   await authority.revoke(crlFile, [bad]);
   expect([rejectionCode(certificates, good), rejectionCode(certificates, bad)]).toEqual([null, 'CERT_REVOKED']);
@@ -55,16 +55,16 @@ test('a list in PEM or DER is used as soon as the file is replaced', async () =>
 });
 
 test('a file can have the lists of several CAs, and each applies only to its own CA', async () => {
-  const both = join(directory, 'both.crt');
-  writeFileSync(both, [authority, stranger].map(({ caFile }) => readFileSync(caFile, 'utf8')).join('\n'));
-  const foreign = await stranger.issue('alien');
+  const bothCasFile = join(directory, 'both.crt');
+  writeFileSync(bothCasFile, [authority, otherAuthority].map(({ caFile }) => readFileSync(caFile, 'utf8')).join('\n'));
+  const foreign = await otherAuthority.issue('alien');
   // Serial numbers are unique only within one CA.
-  await stranger.revoke(crlFile, [good, foreign]);
-  expect([rejectionCode(open(both), good), rejectionCode(open(both), foreign)]).toEqual([null, 'CERT_REVOKED']);
+  await otherAuthority.revoke(crlFile, [good, foreign]);
+  expect([rejectionCode(loadCertificates(bothCasFile), good), rejectionCode(loadCertificates(bothCasFile), foreign)]).toEqual([null, 'CERT_REVOKED']);
   const first = readFileSync(crlFile);
   await authority.revoke(crlFile, [bad]);
   appendFileSync(crlFile, first);
-  expect([good, bad, foreign].map((each) => rejectionCode(open(both), each))).toEqual([
+  expect([good, bad, foreign].map((each) => rejectionCode(loadCertificates(bothCasFile), each))).toEqual([
     null,
     'CERT_REVOKED',
     'CERT_REVOKED',
@@ -73,22 +73,22 @@ test('a file can have the lists of several CAs, and each applies only to its own
 
 test('a certificate of a CA that is not in the trusted file is rejected, because it may be revoked', async () => {
   await authority.revoke(crlFile, []);
-  expect(rejectionCode(open(), await stranger.issue('alien'))).toBe('UNABLE_TO_GET_CRL');
+  expect(rejectionCode(loadCertificates(), await otherAuthority.issue('alien'))).toBe('UNABLE_TO_GET_CRL');
 });
 
 test('an unusable list is rejected at startup, and at runtime the previous list stays in use', async () => {
   await authority.revoke(crlFile, [bad]);
-  const whole = readFileSync(crlFile);
-  const running = open();
+  const validList = readFileSync(crlFile);
+  const running = loadCertificates();
   for (const [content, message] of [
     ['', 'is empty'],
     ['hello', 'has no valid revocation list'],
-    [whole.subarray(0, whole.length / 2), 'has no valid revocation list'],
+    [validList.subarray(0, validList.length / 2), 'has no valid revocation list'],
     [readFileSync(authority.caFile), 'has no valid revocation list'],
   ] as const) {
     writeFileSync(crlFile, content);
-    expect(() => open(), message).toThrow(expect.objectContaining({ code: 'InvalidCertificate' }));
-    expect(() => open()).toThrow(message);
+    expect(() => loadCertificates(), message).toThrow(expect.objectContaining({ code: 'InvalidCertificate' }));
+    expect(() => loadCertificates()).toThrow(message);
     expect([rejectionCode(running, good), rejectionCode(running, bad), rejectionCode(running, bad)]).toEqual([
       null,
       'CERT_REVOKED',
@@ -98,10 +98,10 @@ test('an unusable list is rejected at startup, and at runtime the previous list 
   }
   expect(new Set(warnings).size, 'a problem is logged once').toBe(warnings.length);
   expect(warnings.every((warning) => warning.includes('previous lists remain in use'))).toBe(true);
-  await stranger.revoke(crlFile, []);
-  expect(() => open()).toThrow('No trusted CA has signed');
+  await otherAuthority.revoke(crlFile, []);
+  expect(() => loadCertificates()).toThrow('No trusted CA has signed');
   rmSync(crlFile);
-  expect(() => open()).toThrow('Cannot read the revocation list');
+  expect(() => loadCertificates()).toThrow('Cannot read the revocation list');
   expect(rejectionCode(running, bad)).toBe('CERT_REVOKED');
   await authority.revoke(crlFile, []);
   expect(rejectionCode(running, bad)).toBeNull();
@@ -110,7 +110,7 @@ test('an unusable list is rejected at startup, and at runtime the previous list 
 
 test('an expired list stays in use, with one warning', async () => {
   await authority.revoke(crlFile, [bad], { expired: true });
-  const certificates = open();
+  const certificates = loadCertificates();
   expect([rejectionCode(certificates, good), rejectionCode(certificates, bad)]).toEqual([null, 'CERT_REVOKED']);
   expect(warnings).toEqual([expect.stringContaining('has expired')]);
   expect(certificates.listsExpireSeconds()).toBeLessThan(Date.now() / 1_000);

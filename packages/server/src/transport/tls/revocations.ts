@@ -16,14 +16,14 @@ export class Revocations {
   #authorities: readonly X509Certificate[] = [];
   #lists: readonly RevocationList[] = [];
   /** The current problem with the file, so that it is logged only once. */
-  #problem = '';
+  #loggedProblem = '';
 
   /** `ca` holds the trusted CAs in PEM. Throws `InvalidCertificate`, which names the file and says what to do. */
   constructor(file: string, ca: string, logger: TlsLogger) {
     this.#file = file;
     this.#logger = logger;
     this.#load(ca);
-    this.#report('');
+    this.#logProblem('');
   }
 
   /**
@@ -38,7 +38,7 @@ export class Revocations {
       if (!(error instanceof PolderError)) throw error;
       problem = `${error.message} Until then the previous lists remain in use, and later revocations have no effect.`;
     }
-    this.#report(problem);
+    this.#logProblem(problem);
   }
 
   /** When the first of the lists expires, in seconds since 1970. */
@@ -120,15 +120,18 @@ export class Revocations {
     }
   }
 
-  /** Logs a new problem. Expired lists remain in use, as in etcd, because what they revoke stays revoked. */
-  #report(problem: string): void {
+  /**
+   * Logs a problem unless it was the last one logged. Expired lists remain in use, as in etcd, because what they revoke
+   * stays revoked.
+   */
+  #logProblem(problem: string): void {
     const isExpired = this.expiresSeconds() * 1_000 <= Date.now();
     const current =
       problem === '' && isExpired
         ? `The revocation list ${this.#file} has expired. It remains in use, but later revocations have no effect. Replace it.`
         : problem;
-    if (current !== '' && current !== this.#problem) this.#logger.warn({ code: 'InvalidCertificate' }, current);
-    this.#problem = current;
+    if (current !== '' && current !== this.#loggedProblem) this.#logger.warn({ code: 'InvalidCertificate' }, current);
+    this.#loggedProblem = current;
   }
 }
 

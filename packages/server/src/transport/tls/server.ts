@@ -32,7 +32,7 @@ export function createTlsServer(options: TlsServerOptions, onConnection: (socket
   });
   /** Handshake timers, keyed by address, because Node does not link a TLS socket to its underlying TCP socket. */
   const timers = new Map<string, NodeJS.Timeout>();
-  const forget = (address: string): void => {
+  const cancelHandshakeTimer = (address: string): void => {
     clearTimeout(timers.get(address));
     timers.delete(address);
   };
@@ -46,22 +46,22 @@ export function createTlsServer(options: TlsServerOptions, onConnection: (socket
     const timer = setTimeout(() => socket.destroy(), handshakeTimeoutMs);
     timers.set(address, timer);
     socket.once('close', () => {
-      if (timers.get(address) === timer) forget(address);
+      if (timers.get(address) === timer) cancelHandshakeTimer(address);
     });
   });
-  let warnedMs = Number.NEGATIVE_INFINITY;
+  let lastWarningMs = Number.NEGATIVE_INFINITY;
   const logRejection = (error: { code?: string; message: string }, remote: string | undefined): void => {
     const reason = whyNotTrusted(error);
     const nowMs = performance.now();
     // TCP health checks are not worth a warning, and real failures are logged at most once a second.
-    if (reason === null || nowMs - warnedMs < WARN_EVERY_MS) {
+    if (reason === null || nowMs - lastWarningMs < WARN_EVERY_MS) {
       return logger.debug({ error: error.message }, 'a connection ended in its handshake');
     }
-    warnedMs = nowMs;
+    lastWarningMs = nowMs;
     logger.warn({ remote }, `a connection was rejected: ${reason}`);
   };
   server.on('secureConnection', (socket) => {
-    forget(connectionKey(socket));
+    cancelHandshakeTimer(connectionKey(socket));
     socket.on('error', () => socket.destroy());
     const rejection = activeCredentials.ca === undefined ? null : certificates.whyRejected(socket.getPeerCertificate().raw);
     if (rejection === null) return onConnection(socket);
