@@ -10,7 +10,7 @@ import { createDataDirectory, firstRecord } from '../embed/state-machine/backup.
 import type { CallOptions } from '../host/calls.ts';
 import { machineKind } from '../storage/disk/state-kind.ts';
 import { syncFile } from '../storage/disk/sync-directory.ts';
-import { firstStore } from '../storage/restore/first-log.ts';
+import { firstStoreName } from '../storage/restore/first-log.ts';
 import { PAGES_VERSION } from './machine/commands.ts';
 import { REPLICA_FILE } from './machine/copy.ts';
 import { encodeState, writeState } from './machine/state-file.ts';
@@ -63,7 +63,7 @@ export async function restoreSqlite(options: RestoreSqliteOptions): Promise<void
     owner,
     () => checksumFiles(suffixes.map((suffix) => `${file}${suffix}`)),
     async (directory, term) => {
-      const store = join(directory, firstStore(term));
+      const store = join(directory, firstStoreName(term));
       const path = join(store, REPLICA_FILE);
       await mkdir(store, { mode: 0o700 });
       for (const suffix of suffixes) {
@@ -75,7 +75,7 @@ export async function restoreSqlite(options: RestoreSqliteOptions): Promise<void
       await syncFile(path);
       const position = { sequence: 0, checksum: replica.checksums.total, calls: new SessionTable(), spool: null };
       await writeState(store, encodeState({ ...position, record: firstRecord(term, PAGES_VERSION), usesPages: true }));
-      return firstStore(term);
+      return firstStoreName(term);
     },
   );
 }

@@ -108,8 +108,8 @@ function expectedValue(key: string): Uint8Array {
 /** A client of any running member. It retries each call until it gets a response or no member is left. */
 class Client {
   readonly #ports: readonly number[];
-  #connected: GrpcClient | null = null;
-  #next = 0;
+  #connection: GrpcClient | null = null;
+  #portIndex = 0;
 
   constructor(members: readonly MemberAddresses[]) {
     this.#ports = members.map(({ clientPort = 0 }) => clientPort);
@@ -134,20 +134,20 @@ class Client {
   }
 
   async close(): Promise<void> {
-    await this.#connected?.close();
-    this.#connected = null;
+    await this.#connection?.close();
+    this.#connection = null;
   }
 
   async #call(path: string, request: Uint8Array, shouldRetry: () => boolean): Promise<Uint8Array | null> {
     const deadline = Date.now() + 60_000;
     while (shouldRetry() && Date.now() < deadline) {
       try {
-        const port = this.#ports[this.#next % this.#ports.length] ?? 0;
-        this.#connected ??= await GrpcClient.connect('127.0.0.1', port, 1_000);
-        return await this.#connected.call(path, request, { timeoutMs: 3_000 });
+        const port = this.#ports[this.#portIndex % this.#ports.length] ?? 0;
+        this.#connection ??= await GrpcClient.connect('127.0.0.1', port, 1_000);
+        return await this.#connection.call(path, request, { timeoutMs: 3_000 });
       } catch {
         await this.close();
-        this.#next++;
+        this.#portIndex++;
         await new Promise((resolve) => setTimeout(resolve, 10));
       }
     }
@@ -155,12 +155,12 @@ class Client {
   }
 }
 
-/** Puts keys until `isEnough` returns true, and returns the acknowledged ones. */
-async function putUntil(client: Client, prefix: string, isEnough: (done: number) => boolean): Promise<string[]> {
+/** Puts keys until `shouldStop` returns true, and returns the acknowledged ones. */
+async function putUntil(client: Client, prefix: string, shouldStop: (done: number) => boolean): Promise<string[]> {
   const acknowledged: string[] = [];
-  for (let i = 0; !isEnough(i); i++) {
+  for (let i = 0; !shouldStop(i); i++) {
     const key = `${prefix} ${String(i).padStart(4, '0')}`;
-    if (await client.put(key, () => !isEnough(i))) acknowledged.push(key);
+    if (await client.put(key, () => !shouldStop(i))) acknowledged.push(key);
   }
   return acknowledged;
 }

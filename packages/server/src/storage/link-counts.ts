@@ -11,9 +11,9 @@ import { decodeCount } from './store-state.ts';
  * Levels with at least this many entries are verified only once per view, because a paginated read visits them for
  * every page.
  */
-const LARGE_LEVEL = 64;
+const LARGE_LEVEL_ENTRIES = 64;
 const MAX_REMEMBERED = 10_000;
-const verified = new WeakMap<ReadView, Set<string>>();
+const verifiedLinksByView = new WeakMap<ReadView, Set<string>>();
 
 /**
  * Checks that a link's count matches its level. `level` is the level that the link points to, and `stored` is the
@@ -22,7 +22,7 @@ const verified = new WeakMap<ReadView, Set<string>>();
 export function verifyLink(view: ReadView, tableName: string, level: Uint8Array, stored: Uint8Array): void {
   const expected = decodeCount(stored);
   const name = `${tableName} ${Buffer.from(level).toString('latin1')} ${expected}`;
-  const verifiedLinks = verified.get(view) ?? new Set();
+  const verifiedLinks = verifiedLinksByView.get(view) ?? new Set();
   if (verifiedLinks.has(name)) return;
   const table = view.file.table(tableName);
   let [entries, keys] = [0, 0];
@@ -32,5 +32,5 @@ export function verifyLink(view: ReadView, tableName: string, level: Uint8Array,
     keys += count === null ? 1 : decodeCount(count ?? new Uint8Array(0));
   }
   if (keys !== expected) throw corruptStore(view.path, 'the link of a long key has a wrong count');
-  if (entries >= LARGE_LEVEL && verifiedLinks.size < MAX_REMEMBERED) verified.set(view, verifiedLinks.add(name));
+  if (entries >= LARGE_LEVEL_ENTRIES && verifiedLinks.size < MAX_REMEMBERED) verifiedLinksByView.set(view, verifiedLinks.add(name));
 }

@@ -102,13 +102,13 @@ describe('an overlay over LMDB', () => {
 
 describe('a store in LMDB', () => {
   /** Enough changes that the writer needs several steps to queue them. */
-  const LARGE = 50_000;
-  const LONG = new Uint8Array(60_000).fill(0x61);
+  const MANY_CHANGES = 50_000;
+  const LONG_KEY = new Uint8Array(60_000).fill(0x61);
 
   it('contains the data, record and sizes of its last transaction when it is opened again (R29 T4)', async () => {
     const subject = await TestEngine.open();
     subject.store.put(utf8('one'), utf8('1'));
-    subject.store.put(LONG, utf8('long'));
+    subject.store.put(LONG_KEY, utf8('long'));
     subject.begin(utf8('first'));
     await subject.end();
     subject.store.put(utf8('two'), utf8('2'));
@@ -116,14 +116,14 @@ describe('a store in LMDB', () => {
     const reopened = await TestEngine.open();
     expect(reopened.engine.record).toEqual(utf8('first'));
     expect(reopened.store.size).toBe(2);
-    expect(reopened.store.get(LONG)).toEqual(utf8('long'));
+    expect(reopened.store.get(LONG_KEY)).toEqual(utf8('long'));
     expect(reopened.store.get(utf8('two'))).toBeUndefined();
     await reopened.close();
   });
 
   it('keeps no traces of deleted long keys (T3)', async () => {
     const subject = await TestEngine.open();
-    const keys = [1_900, 1_901, 3_800, 20_000].map((length) => LONG.subarray(0, length));
+    const keys = [1_900, 1_901, 3_800, 20_000].map((length) => LONG_KEY.subarray(0, length));
     for (const key of keys) subject.store.put(key, utf8('x'));
     subject.begin();
     await subject.end();
@@ -164,7 +164,7 @@ describe('a store in LMDB', () => {
     const reader = open({ path: join(directory, 'store-0-0'), ...options }).openDB('tree', options);
     const seen = new Set<number>();
     function* changes(): Generator<Change> {
-      for (let i = 0; i < LARGE; i++) {
+      for (let i = 0; i < MANY_CHANGES; i++) {
         if (i % 1_000 === 0) {
           reader.resetReadTxn();
           seen.add(reader.getKeysCount());
@@ -177,7 +177,7 @@ describe('a store in LMDB', () => {
     expect(await subject.commit(changes())).toEqual({ type: 'done' });
     clearInterval(timer);
     reader.resetReadTxn();
-    expect([...seen, reader.getKeysCount()]).toEqual([0, LARGE]);
+    expect([...seen, reader.getKeysCount()]).toEqual([0, MANY_CHANGES]);
     expect(timerTicks).toBeGreaterThan(1);
     await reader.close();
     await subject.close();
@@ -186,7 +186,7 @@ describe('a store in LMDB', () => {
   it('changes nothing if the changes of a transaction cannot be read completely (T2)', async () => {
     const subject = await TestEngine.open();
     function* changes(): Generator<Change> {
-      for (let i = 0; i < LARGE; i++) yield { key: utf8(`key ${i}`), bytes: utf8('value'), existed: false };
+      for (let i = 0; i < MANY_CHANGES; i++) yield { key: utf8(`key ${i}`), bytes: utf8('value'), existed: false };
       throw new Error('this change is broken');
     }
     expect(await subject.commit(changes())).toMatchObject({ type: 'error', code: 'EIO' });

@@ -13,10 +13,10 @@ import { realFileSystem } from './disk/file-system.ts';
 import { syncDirectory } from './disk/sync-directory.ts';
 import {
   checkSpaceToCopy,
-  commitFailure,
-  copyFailure,
+  translateCommitError,
+  translateCopyError,
   isNearlyFull,
-  openFailure,
+  translateOpenError,
   stateReplacedError,
 } from './lmdb-errors.ts';
 import { LmdbFile, META, STATE_KEY, treeTableNames } from './lmdb-file.ts';
@@ -24,7 +24,7 @@ import { LmdbTree, type TreeSize } from './lmdb-tree.ts';
 import { PageCheck } from './page-check.ts';
 import { ReadView } from './read-view.ts';
 import { defragPath, removeCopy, StoreCopy } from './store-copy.ts';
-import { decodeState, encodeState, NO_STATE, type State } from './store-state.ts';
+import { decodeState, encodeState, NO_STATE, type StoreState } from './store-state.ts';
 import { TreeWriter, type WriteEntry } from './tree-writer.ts';
 
 export interface LmdbEngineOptions {
@@ -68,26 +68,29 @@ export class LmdbEngine implements Engine {
   memory = new ByteWriter(MEMORY_BYTES);
   #view: ReadView;
   /** Older read transactions that snapshots may still use. */
-  #views: ReadView[] = [];
-  #state: State;
+  #olderViews: ReadView[] = [];
+  #state: StoreState;
   #damage: PolderError | null = null;
-  #committing = false;
+  #isCommitting = false;
   /** Resolves when the result of the last transaction has been delivered. */
-  #written: Promise<void> = Promise.resolve();
-  /** Resolves when the last transaction that has started to write has settled, or the engine closes. */
-  #settled = Promise.withResolvers<void>();
+  #lastCommit: Promise<void> = Promise.resolve();
+  /**
+   * Resolves when the caller has called `settle` for the last transaction that started to write, or when the engine
+   * closes.
+   */
+  #lastSettlement = Promise.withResolvers<void>();
   /** Blocks transactions while a defragmentation replaces the file. It rejects if writing is no longer safe. */
-  #gate: Promise<void> | null = null;
+  #commitBarrier: Promise<void> | null = null;
   #copy: StoreCopy | null = null;
   /** Background work other than transactions, for which `close` waits. It never rejects. */
-  #background: Promise<unknown> = Promise.resolve();
+  #backgroundWork: Promise<unknown> = Promise.resolve();
 
   private constructor(options: LmdbEngineOptions, file: LmdbFile, pageCheck: PageCheck) {
     this.#options = options;
     this.#file = file;
     this.#pageCheck = pageCheck;
     this.isNew = !pageCheck.hasFoundFile;
-    this.#settled.resolve();
+    this.#lastSettlement.resolve();
     this.#view = this.#newView();
     this.#state = this.#readState();
   }
@@ -115,7 +118,7 @@ export class LmdbEngine implements Engine {
       return engine;
     } catch (error) {
       await (engine === null ? file?.root.close() : engine.close());
-      throw await openFailure(path, error);
+      throw await translateOpenError(path, error);
     }
   }
 
@@ -144,9 +147,9 @@ export class LmdbEngine implements Engine {
   }
 
   commit(token: number, transaction: NewTransaction): void {
-    assert(!this.#committing, 'one transaction at a time');
-    this.#committing = true;
-    this.#written = this.#commit(token, transaction);
+    assert(!this.#isCommitting, 'one transaction at a time');
+    this.#isCommitting = true;
+    this.#lastCommit = this.#commit(token, transaction);
   }
 
   async #commit(token: number, transaction: NewTransaction): Promise<void> {
@@ -154,8 +157,8 @@ export class LmdbEngine implements Engine {
     const startMs = performance.now();
     const wasNearlyFull = isNearlyFull(path);
     try {
-      while (this.#gate !== null) await this.#gate;
-      if (!this.#closing.signal.aborted) this.#settled = Promise.withResolvers();
+      while (this.#commitBarrier !== null) await this.#commitBarrier;
+      if (!this.#closing.signal.aborted) this.#lastSettlement = Promise.withResolvers();
       const names = [...transaction.changes.keys()];
       assert(
         names.every((name) => trees.includes(name)),
@@ -164,7 +167,7 @@ export class LmdbEngine implements Engine {
       this.#file.openTables(names.flatMap(treeTableNames));
       await this.#file.writer.write(this.#operations(transaction));
     } catch (error) {
-      const failure = await commitFailure(path, error, await wasNearlyFull);
+      const failure = await translateCommitError(path, error, await wasNearlyFull);
       if (failure.code === 'ENOSPC') await this.#truncateUnused();
       if (failure.code === 'CorruptStore') this.#damage ??= new PolderError(failure.code, failure.message);
       return deliver(token, failure);
@@ -183,17 +186,17 @@ export class LmdbEngine implements Engine {
   }
 
   settle(outcome: 'done' | 'error'): void {
-    assert(this.#committing, 'a transaction was begun');
-    this.#committing = false;
+    assert(this.#isCommitting, 'a transaction was begun');
+    this.#isCommitting = false;
     this.#copy?.onSettled();
-    this.#settled.resolve();
+    this.#lastSettlement.resolve();
     if (outcome === 'error') {
       // LMDB may still read the buffer of the failed transaction, so do not reuse it.
       this.memory = new ByteWriter(MEMORY_BYTES);
       return;
     }
     this.memory.rewind();
-    this.#views = [...this.#views.filter((view) => !view.ended), this.#view];
+    this.#olderViews = [...this.#olderViews.filter((view) => !view.ended), this.#view];
     this.#view.release();
     this.#view = this.#newView();
     this.#state = this.#readState();
@@ -206,8 +209,8 @@ export class LmdbEngine implements Engine {
    */
   defragment(signal: AbortSignal): Promise<DefragmentResult> {
     const combinedSignal = AbortSignal.any([signal, this.#closing.signal]);
-    const done = this.#background.then(() => this.#defragment(combinedSignal));
-    this.#background = done.catch(() => undefined);
+    const done = this.#backgroundWork.then(() => this.#defragment(combinedSignal));
+    this.#backgroundWork = done.catch(() => undefined);
     return done;
   }
 
@@ -234,7 +237,7 @@ export class LmdbEngine implements Engine {
       await copy?.file.root.close();
       await removeCopy(path);
       if (this.#closing.signal.aborted) throw stateReplacedError();
-      const failure = await copyFailure(path, error, signal);
+      const failure = await translateCopyError(path, error, signal);
       if (isCorruptStore(failure)) this.#damage ??= failure;
       throw failure;
     }
@@ -256,13 +259,13 @@ export class LmdbEngine implements Engine {
 
   async #betweenCommits(work: () => Promise<void>): Promise<void> {
     const gate = Promise.withResolvers<void>();
-    await this.#gate;
-    this.#gate = gate.promise;
+    await this.#commitBarrier;
+    this.#commitBarrier = gate.promise;
     try {
-      await this.#settled.promise;
+      await this.#lastSettlement.promise;
       await work();
     } finally {
-      if (this.#gate === gate.promise) this.#gate = null;
+      if (this.#commitBarrier === gate.promise) this.#commitBarrier = null;
       gate.resolve();
     }
   }
@@ -281,21 +284,21 @@ export class LmdbEngine implements Engine {
     this.#retiredFiles.push(this.#file);
     this.#file = file;
     this.#view.moveTo(file);
-    this.#closeRetired();
+    this.#closeRetiredFiles();
     const durable = rename(`${defragPath(path)}-lock`, `${path}-lock`).then(() => syncDirectory(dirname(path)));
     await durable.catch((error: unknown) => {
       // A crash could restore the old file and lose later writes, so block all further transactions.
-      this.#gate = durable;
+      this.#commitBarrier = durable;
       throw error;
     });
   }
 
-  #closeRetired(): void {
+  #closeRetiredFiles(): void {
     if (this.#retiredFiles.length === 0) return;
-    const isInUse = (file: LmdbFile): boolean => this.#views.some((view) => !view.ended && view.file === file);
+    const isInUse = (file: LmdbFile): boolean => this.#olderViews.some((view) => !view.ended && view.file === file);
     const unused = this.#retiredFiles.filter((file) => !isInUse(file));
     this.#retiredFiles = this.#retiredFiles.filter(isInUse);
-    this.#background = Promise.allSettled([this.#background, ...unused.map((file) => file.root.close())]);
+    this.#backgroundWork = Promise.allSettled([this.#backgroundWork, ...unused.map((file) => file.root.close())]);
   }
 
   /** Waits for a commit in progress. The trees must not be used afterwards. */
@@ -303,12 +306,12 @@ export class LmdbEngine implements Engine {
     if (this.#closing.signal.aborted) return;
     this.#closing.abort();
     // After close, the driver may never settle the last transaction.
-    this.#settled.resolve();
-    await this.#background;
-    await this.#written;
+    this.#lastSettlement.resolve();
+    await this.#backgroundWork;
+    await this.#lastCommit;
     const { sizeBytes } = this;
-    for (const view of [...this.#views, this.#view]) view.end();
-    await this.#background;
+    for (const view of [...this.#olderViews, this.#view]) view.end();
+    await this.#backgroundWork;
     await this.#file.root.close();
     await (this.#damage === null ? this.#pageCheck.onClosed(sizeBytes) : this.#pageCheck.onDamage());
   }
@@ -319,7 +322,7 @@ export class LmdbEngine implements Engine {
     const checked = this.#pageCheck.inBackground(file, this.#closing.signal).catch((error: unknown) => {
       if (isCorruptStore(error)) this.#damage ??= error;
     });
-    this.#background = Promise.allSettled([checked.then(() => view.release()).then(() => file.close())]);
+    this.#backgroundWork = Promise.allSettled([checked.then(() => view.release()).then(() => file.close())]);
   }
 
   /** Queues the operations of a transaction one by one. */
@@ -341,7 +344,7 @@ export class LmdbEngine implements Engine {
   }
 
   #newView(): ReadView {
-    return new ReadView(this.#options.path, this.#file, () => this.#closeRetired());
+    return new ReadView(this.#options.path, this.#file, () => this.#closeRetiredFiles());
   }
 
   #treeSize(name: string): TreeSize {
@@ -351,7 +354,7 @@ export class LmdbEngine implements Engine {
   /**
    * Reads the state record. Corruption is recorded instead of thrown, because the transaction must settle in any case.
    */
-  #readState(): State {
+  #readState(): StoreState {
     const { path, trees } = this.#options;
     try {
       const bytes = this.#file.table(META).get(STATE_KEY, this.#view.options);

@@ -1,18 +1,18 @@
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { commitFailure } from './lmdb-errors.ts';
+import { translateCommitError } from './lmdb-errors.ts';
 
 it('an incomplete write on a full disk counts as "disk full", even if space was freed since (T8)', async () => {
-  const cutShort = Object.assign(new Error('Input/output error'), { code: 5 });
+  const incompleteWriteError = Object.assign(new Error('Input/output error'), { code: 5 });
   const path = join(tmpdir(), 'store-0-0');
-  expect(await commitFailure(path, cutShort, true)).toMatchObject({ code: 'ENOSPC' });
-  expect(await commitFailure(path, cutShort, false)).toMatchObject({ code: 'EIO' });
+  expect(await translateCommitError(path, incompleteWriteError, true)).toMatchObject({ code: 'ENOSPC' });
+  expect(await translateCommitError(path, incompleteWriteError, false)).toMatchObject({ code: 'EIO' });
 });
 
 it('an aborted transaction is damage, unless the disk was full (T8 T10)', async () => {
   const aborted = Object.assign(new Error('MDB_BAD_TXN'), { code: -30_782 });
   const path = join(tmpdir(), 'store-0-0');
-  expect(await commitFailure(path, aborted, true)).toMatchObject({ code: 'ENOSPC' });
-  expect(await commitFailure(path, aborted, false)).toMatchObject({ code: 'CorruptStore' });
+  expect(await translateCommitError(path, aborted, true)).toMatchObject({ code: 'ENOSPC' });
+  expect(await translateCommitError(path, aborted, false)).toMatchObject({ code: 'CorruptStore' });
 });

@@ -46,7 +46,7 @@ const EDQUOT = 122;
  * unknown, or `CorruptStore`. `wasNearlyFull` describes the start of the transaction, because space may have been freed
  * since.
  */
-export async function commitFailure(
+export async function translateCommitError(
   path: string,
   error: unknown,
   wasNearlyFull: boolean,
@@ -54,7 +54,7 @@ export async function commitFailure(
   const cause = await resolveCause(error);
   const isFull =
     wasNearlyFull || [ENOSPC, EDQUOT, MDB_MAP_FULL].includes(numericCode(cause)) || (await isNearlyFull(path));
-  const damage = writeFailure(path, cause, isFull);
+  const damage = translateWriteError(path, cause, isFull);
   if (isCorruptStore(damage)) return { type: 'error', code: damage.code, message: damage.message };
   return {
     type: 'error',
@@ -63,12 +63,12 @@ export async function commitFailure(
   };
 }
 
-export async function openFailure(path: string, error: unknown): Promise<unknown> {
+export async function translateOpenError(path: string, error: unknown): Promise<unknown> {
   if (error instanceof PolderError) return error;
   const cause = await resolveCause(error);
   const code = numericCode(cause);
   const isFull = code === ENOSPC || code === EDQUOT || (await isNearlyFull(path));
-  const damage = writeFailure(path, cause, isFull);
+  const damage = translateWriteError(path, cause, isFull);
   if (isCorruptStore(damage)) return damage;
   if (code === MDB_INVALID || cause.message.includes('MDB_INVALID')) {
     return new PolderError('ForeignStore', `${path} is not one of Polder’s stores. ${FOREIGN_STORE_ADVICE}`, { cause });
@@ -85,15 +85,15 @@ export async function openFailure(path: string, error: unknown): Promise<unknown
 }
 
 /** Maps an LMDB error that indicates corruption to `CorruptStore`, and returns any other error unchanged. */
-export function readFailure(path: string, error: unknown): unknown {
+export function translateReadError(path: string, error: unknown): unknown {
   const isDamage =
     error instanceof Error && (MDB_DAMAGE.includes(numericCode(error)) || error.message.startsWith(INVALID_KEY_SIZE));
   return isDamage ? corruptStore(path, `LMDB reports "${error.message}"`, error) : error;
 }
 
-/** Like `readFailure`, but never mistakes a full disk for damage. */
-function writeFailure(path: string, cause: Error, isFull: boolean): unknown {
-  return isFull && numericCode(cause) === MDB_BAD_TXN ? cause : readFailure(path, cause);
+/** Like `translateReadError`, but never mistakes a full disk for damage. */
+function translateWriteError(path: string, cause: Error, isFull: boolean): unknown {
+  return isFull && numericCode(cause) === MDB_BAD_TXN ? cause : translateReadError(path, cause);
 }
 
 export function stateReplacedError(): PolderError {
@@ -113,10 +113,10 @@ function noSpaceToCopyError(path: string, options?: ErrorOptions): PolderError {
 }
 
 /** Explains why a defragmentation has failed. */
-export async function copyFailure(path: string, error: unknown, signal: AbortSignal): Promise<unknown> {
+export async function translateCopyError(path: string, error: unknown, signal: AbortSignal): Promise<unknown> {
   const cause = await resolveCause(error);
   const isFull = [ENOSPC, EDQUOT].includes(numericCode(cause)) || (await isNearlyFull(path));
-  const classified = writeFailure(path, cause, isFull);
+  const classified = translateWriteError(path, cause, isFull);
   if (classified instanceof PolderError) return classified;
   if (signal.aborted) return abortError(signal, false);
   if (isFull) return noSpaceToCopyError(path, { cause });

@@ -6,7 +6,7 @@ import { FILE_MODE } from './disk/file-system.ts';
 import { BYTE_ENCODERS } from './lmdb-bytes.ts';
 import { FOREIGN_STORE_ADVICE } from './lmdb-errors.ts';
 import { LmdbWriter, QUEUE_OPTIONS } from './lmdb-writer.ts';
-import { checkOwner, differInOneBit, encodeOwner, encodeTableName, isNameAmong, type State } from './store-state.ts';
+import { checkOwner, differInOneBit, encodeOwner, encodeTableName, isNameAmong, type StoreState } from './store-state.ts';
 
 export type Table = Database<Uint8Array, Uint8Array>;
 
@@ -105,14 +105,14 @@ export class LmdbFile {
    * Whether LMDB's entry counts match the stored state. They differ if the state is corrupt, or if a write failed to
    * find an existing key.
    */
-  matches({ record, sizes }: State, trees: readonly string[]): boolean {
+  matches({ record, sizes }: StoreState, trees: readonly string[]): boolean {
     if (this.entriesOf(META) !== (record === null ? 1 : 2)) return false;
     if ([...sizes.keys()].some((tree) => !trees.includes(tree))) return false;
     return trees.every((tree) => {
       const { keys, longKeys } = sizes.get(tree) ?? { keys: 0, longKeys: 0 };
-      const [top = 0, deeper = 0] = treeTableNames(tree).map((name) => this.entriesOf(name));
-      const links = top - (keys - longKeys);
-      return longKeys === 0 ? links === 0 && deeper === 0 : links > 0 && links <= longKeys && deeper >= longKeys;
+      const [topLevelEntries = 0, longKeyEntries = 0] = treeTableNames(tree).map((name) => this.entriesOf(name));
+      const links = topLevelEntries - (keys - longKeys);
+      return longKeys === 0 ? links === 0 && longKeyEntries === 0 : links > 0 && links <= longKeys && longKeyEntries >= longKeys;
     });
   }
 

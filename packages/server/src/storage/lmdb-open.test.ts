@@ -1,6 +1,6 @@
 import { ByteWriter } from '@polder/core';
 import { expect, test } from 'vitest';
-import { openFailure } from './lmdb-errors.ts';
+import { translateOpenError } from './lmdb-errors.ts';
 import { checkOwner } from './store-state.ts';
 
 /** The directory does not exist, so that the result does not depend on this machine's free space. */
@@ -14,7 +14,7 @@ test.each([
   ['EACCES', 13, 'DiskError'],
 ])('a store that LMDB cannot open because of %s (%i) is reported as %s', async (_, number, code) => {
   const cause = Object.assign(new Error('cannot open'), { code: number });
-  expect(await openFailure(PATH, cause)).toMatchObject({ code, cause, message: expect.stringContaining(PATH) });
+  expect(await translateOpenError(PATH, cause)).toMatchObject({ code, cause, message: expect.stringContaining(PATH) });
 });
 
 test('a store of a later format is not mistaken for a foreign one', () => {

@@ -61,7 +61,7 @@ class PageVerifier {
   readonly #lastPage: number;
   readonly #txn: number;
   /** One bit for each page that a table uses. */
-  readonly #used: Uint8Array;
+  readonly #usedPages: Uint8Array;
   /** One reusable page buffer per tree level. */
   readonly #buffers: Buffer[] = [];
   readonly #tables: Buffer[] = [];
@@ -74,12 +74,12 @@ class PageVerifier {
     const first = this.#readPadded(0);
     this.#checkIsLmdb(first);
     this.#pageSize = first.readUInt32LE(META.free + TABLE.pad);
-    this.#expect(PAGE_SIZES.includes(this.#pageSize) && this.#fileBytes >= META_PAGES * this.#pageSize, 0);
+    this.#assertPageValid(PAGE_SIZES.includes(this.#pageSize) && this.#fileBytes >= META_PAGES * this.#pageSize, 0);
     this.#meta = this.#newestMeta(first, this.#readPadded(this.#pageSize));
     this.#lastPage = readU64(this.#meta, META.lastPage);
     this.#txn = readU64(this.#meta, META.txn);
-    this.#expect(this.#lastPage >= 1 && this.#lastPage * this.#pageSize <= this.#fileBytes + MAX_UNWRITTEN_BYTES, 0);
-    this.#used = new Uint8Array((this.#lastPage >>> 3) + 1);
+    this.#assertPageValid(this.#lastPage >= 1 && this.#lastPage * this.#pageSize <= this.#fileBytes + MAX_UNWRITTEN_BYTES, 0);
+    this.#usedPages = new Uint8Array((this.#lastPage >>> 3) + 1);
   }
 
   *steps(scope: 'catalog' | 'all'): Generator<void> {
@@ -109,11 +109,11 @@ class PageVerifier {
     for (const [page, meta] of [first, second].entries()) {
       const isMeta = hasMagic(meta) && meta.readUInt16LE(PAGE.flags) === PAGE_TYPE.meta && readVersion(meta) === VERSION;
       const hasSizes = meta.readUInt32LE(META.free) === this.#pageSize && readU64(meta, META.mapSize) <= MAX_MAP_BYTES;
-      this.#expect(isMeta && hasSizes, page);
+      this.#assertPageValid(isMeta && hasSizes, page);
     }
     // Transactions alternate between the two meta pages.
     const [even, odd] = [readU64(first, META.txn), readU64(second, META.txn)];
-    this.#expect(even % 2 === 0 && (Math.abs(even - odd) === 1 || even + odd === 0), 0);
+    this.#assertPageValid(even % 2 === 0 && (Math.abs(even - odd) === 1 || even + odd === 0), 0);
     return odd > even ? second : first;
   }
 
@@ -131,14 +131,14 @@ class PageVerifier {
   }
 
   *#verifyPage(number: number, height: number, bounds: Bounds, walk: Walk): Generator<void> {
-    this.#claim(number, 1);
+    this.#markPagesUsed(number, 1);
     const page = this.#buffers[height] ?? Buffer.alloc(this.#pageSize);
     this.#buffers[height] = page;
     readSync(this.#fd, page, 0, page.length, number * this.#pageSize);
     this.#checkHeader(page, number, height === 0 ? PAGE_TYPE.leaf : PAGE_TYPE.branch);
     const nodes = this.#readNodeOffsets(page, number, height === 0);
     // A branch's first key is implied by its parent.
-    this.#expect(isOrdered(page, height === 0 ? nodes : nodes.slice(1), bounds, walk.kind), number);
+    this.#assertPageValid(isOrdered(page, height === 0 ? nodes : nodes.slice(1), bounds, walk.kind), number);
     yield;
     for (const [i, node] of nodes.entries()) {
       if (height === 0) {
@@ -155,20 +155,20 @@ class PageVerifier {
   /** Returns the offsets of a page's nodes, which must fill the page from `upper` to its end. */
   #readNodeOffsets(page: Buffer, number: number, isLeaf: boolean): number[] {
     const [lower, upper] = [page.readUInt16LE(PAGE.lower), page.readUInt16LE(PAGE.upper)];
-    this.#expect(lower > 0 && lower % 2 === 0 && lower <= upper && PAGE.bytes + upper <= page.length, number);
+    this.#assertPageValid(lower > 0 && lower % 2 === 0 && lower <= upper && PAGE.bytes + upper <= page.length, number);
     const nodes: number[] = [];
     for (let at = 0; at < lower; at += 2) nodes.push(PAGE.bytes + page.readUInt16LE(PAGE.bytes + at));
     let end = PAGE.bytes + upper;
     for (const node of Uint32Array.from(nodes).sort()) {
-      this.#expect(node === end && node + NODE.bytes <= page.length, number);
+      this.#assertPageValid(node === end && node + NODE.bytes <= page.length, number);
       const keyBytes = page.readUInt16LE(node + NODE.keySize);
-      this.#expect(keyBytes <= MAX_KEY_BYTES, number);
+      this.#assertPageValid(keyBytes <= MAX_KEY_BYTES, number);
       const isOverflow = page.readUInt16LE(node + NODE.flags) === NODE_TYPE.overflow;
       const dataBytes = isOverflow ? OVERFLOW.bytes : page.readUInt32LE(node);
       const bytes = NODE.bytes + keyBytes + (isLeaf ? dataBytes : 0);
       end += bytes + (bytes % 2);
     }
-    this.#expect(end === page.length, number);
+    this.#assertPageValid(end === page.length, number);
     return nodes;
   }
 
@@ -181,21 +181,21 @@ class PageVerifier {
     if (type === NODE_TYPE.inline) {
       this.#freeLists.push(Buffer.from(page.subarray(at, at + size)));
     } else if (type === NODE_TYPE.table) {
-      this.#expect(walk.kind === 'main' && size === TABLE.bytes, number);
+      this.#assertPageValid(walk.kind === 'main' && size === TABLE.bytes, number);
       this.#tables.push(Buffer.from(page.subarray(at, at + size)));
     } else {
-      this.#expect(type === NODE_TYPE.overflow && readU64(page, at + OVERFLOW.txn) <= this.#txn, number);
+      this.#assertPageValid(type === NODE_TYPE.overflow && readU64(page, at + OVERFLOW.txn) <= this.#txn, number);
       this.#checkOverflow(readU64(page, at + OVERFLOW.page), readU64(page, at + OVERFLOW.pages), size, walk.kind);
     }
   }
 
   #checkOverflow(number: number, pages: number, size: number, kind: TableKind): void {
-    this.#expect(PAGE.bytes + size <= pages * this.#pageSize, number);
-    this.#claim(number, pages);
+    this.#assertPageValid(PAGE.bytes + size <= pages * this.#pageSize, number);
+    this.#markPagesUsed(number, pages);
     const bytes = Buffer.allocUnsafe(PAGE.bytes + (kind === 'free' ? size : 0));
     readSync(this.#fd, bytes, 0, bytes.length, number * this.#pageSize);
     this.#checkHeader(bytes, number, PAGE_TYPE.overflow);
-    this.#expect(bytes.readUInt32LE(PAGE.pages) === pages, number);
+    this.#assertPageValid(bytes.readUInt32LE(PAGE.pages) === pages, number);
     if (kind === 'free') this.#freeLists.push(bytes.subarray(PAGE.bytes));
   }
 
@@ -205,7 +205,7 @@ class PageVerifier {
    */
   #checkHeader(page: Buffer, number: number, type: number): void {
     const isValid = readU64(page, PAGE.number) === number && page.readUInt16LE(PAGE.flags) === type;
-    this.#expect(isValid && readU64(page, PAGE.txn) <= this.#txn, number);
+    this.#assertPageValid(isValid && readU64(page, PAGE.txn) <= this.#txn, number);
   }
 
   /**
@@ -224,18 +224,18 @@ class PageVerifier {
     }
   }
 
-  #claim(first: number, pages: number): void {
+  #markPagesUsed(first: number, pages: number): void {
     const end = first + pages;
-    this.#expect(first >= META_PAGES && end - 1 <= this.#lastPage, first);
+    this.#assertPageValid(first >= META_PAGES && end - 1 <= this.#lastPage, first);
     if (end * this.#pageSize > this.#fileBytes) throw corruptStore(this.#path, `the file ends before page ${end - 1}`);
     for (let page = first; page < end; page++) {
-      this.#expect(!this.#isUsed(page), page);
-      this.#used[page >>> 3] = (this.#used[page >>> 3] as number) | (1 << (page & 7));
+      this.#assertPageValid(!this.#isUsed(page), page);
+      this.#usedPages[page >>> 3] = (this.#usedPages[page >>> 3] as number) | (1 << (page & 7));
     }
   }
 
   #isUsed(page: number): boolean {
-    return ((this.#used[page >>> 3] as number) & (1 << (page & 7))) !== 0;
+    return ((this.#usedPages[page >>> 3] as number) & (1 << (page & 7))) !== 0;
   }
 
   /** Reads a meta page. Bytes after the end of the file are zeros. */
@@ -245,7 +245,7 @@ class PageVerifier {
     return bytes;
   }
 
-  #expect(isValid: boolean, page: number): void {
+  #assertPageValid(isValid: boolean, page: number): void {
     if (!isValid) throw corruptStore(this.#path, `page ${page} is invalid`);
   }
 }

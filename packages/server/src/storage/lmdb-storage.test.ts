@@ -6,7 +6,7 @@ import { temporaryDirectory } from '@polder/test-support/directories';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { LmdbStorage } from './lmdb-storage.ts';
 
-const FIRST = 'store-0-0';
+const FIRST_STORE = 'store-0-0';
 let directory = '';
 
 beforeEach(() => {
@@ -40,7 +40,7 @@ class TestMachine {
     this.machine = new DurableKvStateMachine({ storage: this.storage });
   }
 
-  static async open(store = FIRST): Promise<TestMachine> {
+  static async open(store = FIRST_STORE): Promise<TestMachine> {
     const subject = new TestMachine();
     await subject.do((machine) => machine.open(1, store));
     return subject;
@@ -73,7 +73,7 @@ describe('the key-value machine over LMDB', () => {
     const subject = await TestMachine.open();
     for (let index = 1; index <= 20; index++)
       for (const machine of [memory, subject.machine]) machine.apply(put(index));
-    const at20 = serialize(memory);
+    const stateAtIndex20 = serialize(memory);
     await subject.do((machine) => machine.checkpoint(2, 3));
     for (let index = 21; index <= 30; index++)
       for (const machine of [memory, subject.machine]) machine.apply(put(index));
@@ -82,7 +82,7 @@ describe('the key-value machine over LMDB', () => {
 
     const reopened = await TestMachine.open();
     expect(reopened.machine.durable).toEqual({ index: 20, term: 3 });
-    expect(serialize(reopened.machine)).toEqual(at20);
+    expect(serialize(reopened.machine)).toEqual(stateAtIndex20);
     for (let index = 21; index <= 30; index++) reopened.machine.apply(put(index));
     expect(serialize(reopened.machine)).toEqual(serialize(memory));
     await reopened.storage.close();
@@ -97,7 +97,7 @@ describe('the key-value machine over LMDB', () => {
     };
     const putLarge = (byte: number): void =>
       apply(encodeKvRequest({ type: 'put', key: utf8('k'), value: new Uint8Array(10_000).fill(byte) }));
-    const hasTable = async () => (await readFile(join(directory, FIRST))).includes('values long');
+    const hasTable = async () => (await readFile(join(directory, FIRST_STORE))).includes('values long');
     putLarge(1);
     apply(encodeRaise(3));
     await subject.do((machine) => machine.checkpoint(2, 3));

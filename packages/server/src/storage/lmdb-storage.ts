@@ -39,7 +39,7 @@ export class LmdbStorage implements MemberStorage {
   readonly #options: LmdbStorageOptions;
   readonly #engines = new Map<string, LmdbEngine>();
   /** Serializes the opening, closing and removal of stores. */
-  #work: Promise<void> = Promise.resolve();
+  #queueTail: Promise<void> = Promise.resolve();
 
   constructor(options: LmdbStorageOptions) {
     this.#options = options;
@@ -50,13 +50,13 @@ export class LmdbStorage implements MemberStorage {
   }
 
   create(token: number, name: string): void {
-    const make = async (): Promise<void> => {
+    const createStore = async (): Promise<void> => {
       await this.#remove(name);
       await this.#open(name);
     };
     // Report a full disk as ENOSPC, so that a running member waits for space. Only a member that is starting stops with
     // the error.
-    this.#queue(token, make, 'ENOSPC');
+    this.#queue(token, createStore, 'ENOSPC');
   }
 
   engine(name: string): Engine {
@@ -74,7 +74,7 @@ export class LmdbStorage implements MemberStorage {
   }
 
   keepOnly(name: string): void {
-    this.#work = this.#work.then(async () => {
+    this.#queueTail = this.#queueTail.then(async () => {
       const { directory } = this.#options;
       const files = (await readdir(directory)).map((file) => file.replace(/-lock$/, ''));
       const others = new Set([...this.#engines.keys(), ...files.filter(isStoreName)]);
@@ -82,7 +82,7 @@ export class LmdbStorage implements MemberStorage {
       for (const other of others) await this.#remove(other);
     });
     // If this fails, the space stays in use until the next start, which removes the file again.
-    this.#work = this.#work.catch(() => undefined);
+    this.#queueTail = this.#queueTail.catch(() => undefined);
   }
 
   usage(): StorageUsage {
@@ -95,12 +95,12 @@ export class LmdbStorage implements MemberStorage {
   }
 
   async close(): Promise<void> {
-    await this.#work;
+    await this.#queueTail;
     for (const name of [...this.#engines.keys()]) await this.#close(name);
   }
 
   #queue(token: number, work: () => Promise<void>, diskFullCode = 'DiskFull'): void {
-    this.#work = this.#work.then(async () => {
+    this.#queueTail = this.#queueTail.then(async () => {
       let result: DiskResult = { type: 'done' };
       try {
         await work();

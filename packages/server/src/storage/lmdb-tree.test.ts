@@ -6,16 +6,19 @@ import { LmdbEngine } from './lmdb-engine.ts';
 import { LINK_BYTES, hashChildLevel, TOP_LEVEL } from './long-keys.ts';
 
 const EMPTY = new Uint8Array(0);
-const SHORT = [[0], [1], [1, 0], [1, 1], [2], [255], [255, 255]].map((bytes) => Uint8Array.from(bytes));
+const SHORT_KEYS = [[0], [1], [1, 0], [1, 1], [2], [255], [255, 255]].map((bytes) => Uint8Array.from(bytes));
 
-/** Returns a link whose level's hash ends with this byte, so that computing the neighbouring level needs a carry. */
+/**
+ * Returns a long-key prefix (a link, see long-keys.ts) whose hash ends with this byte, so that incrementing or
+ * decrementing the hash needs a carry.
+ */
 function linkToLevelEndingWith(byte: number): Uint8Array {
   const link = new Uint8Array(LINK_BYTES).fill(1);
   for (let nonce = 0; hashChildLevel(TOP_LEVEL, link).at(-1) !== byte; nonce++) link.set([nonce >> 8, nonce], 2);
   return link;
 }
 
-const LONG = [0, 0xff]
+const LONG_KEYS = [0, 0xff]
   .map(linkToLevelEndingWith)
   .flatMap((link) => [[], [0], [255], [...link, 1]].map((rest) => Uint8Array.from([...link, ...rest])));
 
@@ -36,22 +39,22 @@ async function createTree(keys: readonly Uint8Array[]) {
 }
 
 test.each([
-  ['short keys', SHORT],
-  ['short and long keys', [...SHORT, ...LONG].sort(compareBytes)],
+  ['short keys', SHORT_KEYS],
+  ['short and long keys', [...SHORT_KEYS, ...LONG_KEYS].sort(compareBytes)],
 ])('a tree of %s skips, counts and scans backward like a sorted array', async (_, keys) => {
   const tree = await createTree(keys);
-  const bounds = [...SHORT, ...LONG];
+  const bounds = [...SHORT_KEYS, ...LONG_KEYS];
   const indexOfKey = (key: Uint8Array | null) => key && keys.findIndex((each) => compareBytes(each, key) === 0);
   for (const [fromAt, from] of [EMPTY, ...bounds].entries()) {
     for (const [toAt, to] of [...bounds, null].entries()) {
-      const inside = keys.filter((key) => compareBytes(from, key) <= 0 && (to === null || compareBytes(key, to) < 0));
+      const keysInRange = keys.filter((key) => compareBytes(from, key) <= 0 && (to === null || compareBytes(key, to) < 0));
       const backward: Uint8Array[] = [];
       tree.scanBackward(from, to, (key) => backward.push(Uint8Array.from(key)) > 0);
       const skipped = [0, 1, 3].map((count) => indexOfKey(tree.skip(from, to, count)));
       expect([tree.count(from, to), backward.map(indexOfKey), skipped], `bounds ${fromAt} and ${toAt}`).toEqual([
-        inside.length,
-        inside.toReversed().map(indexOfKey),
-        [0, 1, 3].map((count) => indexOfKey(inside[count] ?? null)),
+        keysInRange.length,
+        keysInRange.toReversed().map(indexOfKey),
+        [0, 1, 3].map((count) => indexOfKey(keysInRange[count] ?? null)),
       ]);
     }
   }

@@ -1,7 +1,7 @@
 import { compareBytes } from '@polder/core';
 import { corruptStore, type Tree, type Visit } from '@polder/core/kv';
 import { verifyLink } from './link-counts.ts';
-import { readFailure } from './lmdb-errors.ts';
+import { translateReadError } from './lmdb-errors.ts';
 import { type Table, treeTableNames } from './lmdb-file.ts';
 import { afterLevel, boundInChildLevel, LINK_BYTES, hashChildLevel, locateKey, TOP_LEVEL, withLevel } from './long-keys.ts';
 import type { ReadView } from './read-view.ts';
@@ -28,7 +28,10 @@ const FIRST_KEY = new Uint8Array(1);
 /** A key piece that sorts after all others. */
 const LAST_PIECE = new Uint8Array(LINK_BYTES + 1).fill(0xff);
 
-/** A tree as one read transaction sees it. */
+/**
+ * A sorted key-value tree as one LMDB read transaction sees it. Keys that are too long for LMDB are split into pieces;
+ * long-keys.ts explains the pieces, links and levels.
+ */
 export class LmdbTree implements Tree {
   readonly #name: string;
   readonly #tables: readonly [string, string];
@@ -51,7 +54,7 @@ export class LmdbTree implements Tree {
     try {
       return this.#table(level).get(withLevel(level, piece), this.#view.options);
     } catch (error) {
-      throw readFailure(this.#view.path, error);
+      throw translateReadError(this.#view.path, error);
     }
   }
 
@@ -121,38 +124,38 @@ export class LmdbTree implements Tree {
     try {
       return read();
     } catch (error) {
-      throw readFailure(this.#view.path, error);
+      throw translateReadError(this.#view.path, error);
     }
   }
 
   /**
-   * Visits the keys of a level in order. Returns false if `visit` stopped the walk. `leading` holds the links that lead
+   * Visits the keys of a level in order. Returns false if `visit` stopped the walk. `parentLinks` holds the links that lead
    * to this level; they are concatenated only when a whole key is needed.
    */
   #walk(
     level: Uint8Array,
-    leading: Uint8Array[],
+    parentLinks: Uint8Array[],
     range: { readonly from: Uint8Array; readonly to: Uint8Array | null; readonly direction: Direction },
     visit: Visit<Uint8Array>,
   ): boolean {
     const { from, to, direction } = range;
     const start = levelRange(level, range);
-    let unchecked = start.start;
+    let seekKey = start.start;
     for (const { key, value } of this.#table(level).getRange({
       ...start,
       transaction: this.#view.options.transaction,
     })) {
       // A damaged key in a branch page leads a search to the wrong leaf.
-      if (unchecked !== undefined && compareBytes(key, unchecked) * (direction === 'ascending' ? 1 : -1) < 0) {
+      if (seekKey !== undefined && compareBytes(key, seekKey) * (direction === 'ascending' ? 1 : -1) < 0) {
         throw corruptStore(this.#view.path, `keys are out of order in the tree "${this.#name}"`);
       }
-      unchecked = undefined;
+      seekKey = undefined;
       const piece = level === TOP_LEVEL ? key : key.subarray(level.length);
       if (piece.length < LINK_BYTES) {
-        const ends = direction === 'ascending' ? isBeyond(piece, to) : compareBytes(piece, from) < 0;
-        if (ends) return true;
+        const isPastEnd = direction === 'ascending' ? isBeyond(piece, to) : compareBytes(piece, from) < 0;
+        if (isPastEnd) return true;
         if (direction === 'descending' && isBeyond(piece, to)) continue;
-        if (!visit(leading.length === 0 ? piece : concatBytes([...leading, piece]), value)) return false;
+        if (!visit(parentLinks.length === 0 ? piece : concatBytes([...parentLinks, piece]), value)) return false;
         continue;
       }
       const childLevel = hashChildLevel(level, piece);
@@ -168,9 +171,9 @@ export class LmdbTree implements Tree {
         to: upperBound === 'above' ? null : upperBound,
         direction,
       };
-      leading.push(piece);
-      if (!this.#walk(childLevel, leading, inner, visit)) return false;
-      leading.pop();
+      parentLinks.push(piece);
+      if (!this.#walk(childLevel, parentLinks, inner, visit)) return false;
+      parentLinks.pop();
     }
     return true;
   }

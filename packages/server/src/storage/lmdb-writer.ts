@@ -34,7 +34,7 @@ export class LmdbWriter {
   readonly #root: RootDatabase<Uint8Array, Uint8Array>;
   readonly #table: string;
   /** Resolves when all operations of the current transaction are queued. */
-  #complete: Promise<void> = Promise.resolve();
+  #allQueued: Promise<void> = Promise.resolve();
 
   /** `table` is the name of any table in the file. */
   constructor(root: RootDatabase<Uint8Array, Uint8Array>, table: string) {
@@ -43,7 +43,7 @@ export class LmdbWriter {
     const env = (root as unknown as { env: Env }).env;
     const start = env.startWriting?.bind(env);
     assert(start !== undefined, 'this version of LMDB starts its thread in the expected way');
-    const startLater = (...args: readonly unknown[]): void => void this.#complete.then(() => start(...args));
+    const startLater = (...args: readonly unknown[]): void => void this.#allQueued.then(() => start(...args));
     Object.defineProperty(env, 'startWriting', { value: startLater });
   }
 
@@ -52,26 +52,26 @@ export class LmdbWriter {
    * If a step throws, the transaction changes nothing.
    */
   async write(operations: Iterator<void>): Promise<void> {
-    let complete = (): void => undefined;
-    this.#complete = new Promise((resolve) => {
-      complete = resolve;
+    let markAllQueued = (): void => undefined;
+    this.#allQueued = new Promise((resolve) => {
+      markAllQueued = resolve;
     });
-    const written: Promise<boolean>[] = [];
+    const pendingWrites: Promise<boolean>[] = [];
     let failure: unknown = null;
     try {
-      for (let hasMore = true, pausedMs = performance.now(); hasMore; ) {
-        const stepMs = Math.min(Math.max(performance.now() - pausedMs, STEP_MS.min), STEP_MS.max);
+      for (let hasMore = true, yieldedAtMs = performance.now(); hasMore; ) {
+        const stepMs = Math.min(Math.max(performance.now() - yieldedAtMs, STEP_MS.min), STEP_MS.max);
         const step = (): void => void (hasMore = queueStep(operations, stepMs));
-        written.push(this.#root.batch(step));
-        pausedMs = performance.now();
+        pendingWrites.push(this.#root.batch(step));
+        yieldedAtMs = performance.now();
         if (hasMore) await yieldToEventLoop();
       }
     } catch (error) {
       failure = error;
-      written.push(this.#poisonTransaction());
+      pendingWrites.push(this.#poisonTransaction());
     }
-    complete();
-    await Promise.all(written).catch(async (error: unknown) => {
+    markAllQueued();
+    await Promise.all(pendingWrites).catch(async (error: unknown) => {
       const cause = await resolveCause(error);
       throw failure instanceof Error ? failure : cause;
     });

@@ -6,7 +6,10 @@ import { assert, type Disk, type DiskOperation, type DiskResult } from '@polder/
 type Pieces = Uint8Array[];
 
 export class MemoryDisk implements Disk {
-  /** Random per process, because a member without a directory cannot resume its old identity (zoo rule R26). */
+  /**
+   * A random id for each instance, because a member that has lost its data must not resume its old identity (R26 in the
+   * zoo, the catalog of known bugs).
+   */
   readonly identity = { directory: randomInt(1, 2 ** 48 - 1) };
   readonly #files = new Map<string, Pieces>();
   #deliver: ((token: number, result: DiskResult) => void) | null = null;
@@ -69,7 +72,7 @@ export class MemoryDisk implements Disk {
       case 'sync':
         return { type: 'done' };
       case 'size':
-        return { type: 'size', sizeBytes: sizeOf(pieces) };
+        return { type: 'size', sizeBytes: totalLength(pieces) };
       case 'read':
         return { type: 'bytes', bytes: read(pieces, operation.offset, operation.length) };
       case 'truncate':
@@ -86,13 +89,13 @@ export class MemoryDisk implements Disk {
   }
 }
 
-function sizeOf(pieces: Pieces): number {
+function totalLength(pieces: Pieces): number {
   return pieces.reduce((sum, piece) => sum + piece.length, 0);
 }
 
 /** Reads a range. Returns fewer bytes than requested at the end of the file. */
 function read(pieces: Pieces, offset: number, length: number): Uint8Array {
-  const bytes = new Uint8Array(Math.max(0, Math.min(length, sizeOf(pieces) - offset)));
+  const bytes = new Uint8Array(Math.max(0, Math.min(length, totalLength(pieces) - offset)));
   let at = 0;
   for (const piece of pieces) {
     const from = Math.max(0, offset - at);

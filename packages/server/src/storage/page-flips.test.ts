@@ -7,7 +7,7 @@ import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, test } from 'vitest';
 import { TestStore } from './test-store.test-support.ts';
 
-const corrupt = expect.objectContaining({ code: 'CorruptStore' });
+const CORRUPT_STORE = expect.objectContaining({ code: 'CorruptStore' });
 const PAGE_BYTES = 4_096;
 /** Offsets of three page fields: the flags, the node count (times two), and the array of node offsets. */
 const [FLAGS, COUNT, NODES] = [18, 20, 24];
@@ -106,17 +106,17 @@ test.each(Object.entries(DAMAGE))('reads, writes, snapshots and the scrub fail i
   const key = utf8(damage(file));
   const isNew = { key, target: 'create', result: 'equal', createRevision: 0 } as const;
   const source = machine.openSnapshot();
-  expect(() => machine.query({ type: 'range', key })).toThrow(corrupt);
+  expect(() => machine.query({ type: 'range', key })).toThrow(CORRUPT_STORE);
   const rangeEnd = Uint8Array.of(...key, 0xff);
-  expect(() => machine.query({ type: 'range', key, rangeEnd })).toThrow(corrupt);
-  expect(() => machine.query({ type: 'range', key, rangeEnd, countOnly: true })).toThrow(corrupt);
+  expect(() => machine.query({ type: 'range', key, rangeEnd })).toThrow(CORRUPT_STORE);
+  expect(() => machine.query({ type: 'range', key, rangeEnd, countOnly: true })).toThrow(CORRUPT_STORE);
   expect(() => store.apply({ type: 'txn', compare: [{ ...isNew, rangeEnd }], success: [], failure: [] })).toThrow(
-    corrupt,
+    CORRUPT_STORE,
   );
-  expect(() => source.rest()).toThrow(corrupt);
-  expect(() => store.scrub()).toThrow(corrupt);
-  expect(() => [...checksums.verifyAll(10_000)]).toThrow(corrupt);
-  expect(() => store.apply({ type: 'txn', compare: [isNew], success: [], failure: [] })).toThrow(corrupt);
+  expect(() => source.rest()).toThrow(CORRUPT_STORE);
+  expect(() => store.scrub()).toThrow(CORRUPT_STORE);
+  expect(() => [...checksums.verifyAll(10_000)]).toThrow(CORRUPT_STORE);
+  expect(() => store.apply({ type: 'txn', compare: [isNew], success: [], failure: [] })).toThrow(CORRUPT_STORE);
   source.close();
   await store.close();
 });

@@ -45,8 +45,8 @@ export const QUOTA_BYTES = 2 * 1024 * 1024 * 1024;
 export const RESERVE_BYTES = 64 * 1024 * 1024;
 const CHECK_INTERVAL_MS = 1_000;
 /**
- * The disk is also checked whenever this member's requests have used one Nth of the reserve, where N is this constant.
- * Each request is written to the log, to the store, and perhaps by other members on the same disk.
+ * The disk is also checked each time that accepted requests add up to the reserve divided by this number. The margin is
+ * needed because each request is written to the log, to the store, and perhaps by other members on the same disk.
  */
 const CHECKS_PER_RESERVE = 8;
 /** Accepted data is written twice: to the log and to the store. */

@@ -24,7 +24,7 @@ export async function removeCopy(path: string): Promise<void> {
   for (const suffix of ['', '-lock']) await rm(`${defragPath(path)}${suffix}`, { force: true });
 }
 
-type Location = readonly [table: string, key: Uint8Array];
+type EntryLocation = readonly [table: string, key: Uint8Array];
 
 export class StoreCopy {
   readonly file: LmdbFile;
@@ -32,9 +32,9 @@ export class StoreCopy {
   /** The last copied key of each table that has been started, or null if the table is complete. */
   readonly #cursors = new Map<string, Uint8Array | null>();
   /** Entries that the transaction in progress writes. */
-  #unsettled: Location[] = [];
-  /** Entries that settled transactions have written since the last round began. */
-  #changed: Location[] = [];
+  #pendingWrites: EntryLocation[] = [];
+  /** Entries that finished transactions have written since the last round began. */
+  #changedEntries: EntryLocation[] = [];
 
   /** `path` is the path of the store to copy. */
   constructor(path: string, trees: readonly string[]) {
@@ -43,12 +43,12 @@ export class StoreCopy {
   }
 
   onWrite(table: string, key: Uint8Array): void {
-    this.#unsettled.push([table, key]);
+    this.#pendingWrites.push([table, key]);
   }
 
   onSettled(): void {
-    this.#changed = this.#changed.concat(this.#unsettled);
-    this.#unsettled = [];
+    this.#changedEntries = this.#changedEntries.concat(this.#pendingWrites);
+    this.#pendingWrites = [];
   }
 
   /** Whether the first pass over all tables is complete, so that only later changes remain to be copied. */
@@ -61,8 +61,8 @@ export class StoreCopy {
    * that view. Throws `CorruptStore`, `NoSpace` or LMDB's errors.
    */
   async copyRound(view: ReadView, tables: readonly string[]): Promise<void> {
-    const changed = this.#changed;
-    this.#changed = [];
+    const changed = this.#changedEntries;
+    this.#changedEntries = [];
     view.share();
     try {
       await checkSpaceToCopy(this.#path, ROUND_BYTES);
@@ -73,7 +73,7 @@ export class StoreCopy {
     }
   }
 
-  *#operations(view: ReadView, tables: readonly string[], changed: readonly Location[]): Generator<void> {
+  *#operations(view: ReadView, tables: readonly string[], changed: readonly EntryLocation[]): Generator<void> {
     for (const [name, key] of changed) {
       const cursor = this.#cursors.get(name);
       if (cursor === undefined || (cursor !== null && compareBytes(key, cursor) > 0)) continue;

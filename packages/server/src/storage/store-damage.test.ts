@@ -7,7 +7,7 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 import { LmdbEngine } from './lmdb-engine.ts';
 import { fillStore, TestStore } from './test-store.test-support.ts';
 
-const corrupt = { code: 'CorruptStore' };
+const CORRUPT_STORE = { code: 'CorruptStore' };
 
 async function createStoreFile(options = {}): Promise<string> {
   const path = join(temporaryDirectory(), 'store-0-0');
@@ -17,7 +17,7 @@ async function createStoreFile(options = {}): Promise<string> {
   return path;
 }
 
-function flipAll(path: string, text: string, offset: number, bit = 1): void {
+function flipBitInEachMatch(path: string, text: string, offset: number, bit = 1): void {
   const bytes = readFileSync(path);
   expect(bytes.includes(text)).toBe(true);
   const offsets: number[] = [];
@@ -44,18 +44,19 @@ test.each([
   ['the format of the owner record', 'polder store', 12],
   ['the name of the owner', 'test/m1#', 6],
   ['the key of the state record', 'state', 4],
+  // The table "leased long" holds the long keys of the tree "leased".
   ['the name of a table', 'leased long', 10],
 ])('a flipped bit in %s is damage, not somebody else’s store (T7 T10)', async (_, text, offset) => {
   const path = await createStoreFile();
-  flipAll(path, text, offset);
-  await expect(TestStore.open(path)).rejects.toMatchObject(corrupt);
+  flipBitInEachMatch(path, text, offset);
+  await expect(TestStore.open(path)).rejects.toMatchObject(CORRUPT_STORE);
 });
 
-test('a flipped bit in the link of a long key does not hide the keys behind it (T10)', async () => {
+test('a flipped bit in the prefix that several long keys share is reported as corruption (T10)', async () => {
   const path = await createStoreFile();
-  flipAll(path, '0/xxxxxxxx', 100);
+  flipBitInEachMatch(path, '0/xxxxxxxx', 100);
   const store = await TestStore.open(path);
-  expect(() => store.digest()).toThrow(expect.objectContaining(corrupt));
+  expect(() => store.digest()).toThrow(expect.objectContaining(CORRUPT_STORE));
   await store.close();
 });
 
@@ -77,22 +78,23 @@ describe('a file that is too large to verify at every start', () => {
   const TREAT_AS_LARGE = { smallFileBytes: 0 };
   const markerPath = (path: string): string => join(dirname(path), 'page-check');
 
-  test('it is verified in the background after a kill, and before opening once damage was found (T11)', async () => {
+  test('a large file is verified in the background after a kill, and before opening if it was damaged (T11)', async () => {
     const path = await createStoreFile(TREAT_AS_LARGE);
-    flipAll(path, 'key/015/', 4, 0x40);
+    flipBitInEachMatch(path, 'key/015/', 4, 0x40);
     await (await TestStore.open(path, TREAT_AS_LARGE)).close();
     rmSync(markerPath(path));
     const store = await TestStore.open(path, TREAT_AS_LARGE);
-    await expect.poll(() => store.engine.damage).toMatchObject(corrupt);
+    await expect.poll(() => store.engine.damage).toMatchObject(CORRUPT_STORE);
     await store.close();
-    await expect(TestStore.open(path, TREAT_AS_LARGE)).rejects.toMatchObject(corrupt);
+    await expect(TestStore.open(path, TREAT_AS_LARGE)).rejects.toMatchObject(CORRUPT_STORE);
   });
 
-  // A node's flags are four bytes before its key.
+  // An LMDB node's flags are four bytes before its key. 0x04 is F_DUPDATA (duplicate values), and 0x02 is F_SUBDATA (a
+  // nested table).
   test.each([
     ['duplicates', -4, 0x04],
     ['a table', -4, 0x02],
-  ])('reports CorruptStore if a flipped bit makes LMDB read a node as %s (T10)', async (_, offset, bit) => {
+  ])('reports CorruptStore if a flipped flag bit claims that an LMDB node contains %s (T10)', async (_, offset, bit) => {
     const path = join(temporaryDirectory(), 'store-0-0');
     const key = utf8('the only key');
     let onResult = (_result: DiskResult): void => undefined;
@@ -109,14 +111,14 @@ describe('a file that is too large to verify at every start', () => {
     const intact = await open();
     await write(intact, false);
     await intact.close();
-    flipAll(path, 'the only key', offset, bit);
+    flipBitInEachMatch(path, 'the only key', offset, bit);
     const damaged = await open();
     onTestFinished(() => damaged.close());
     const scanAndWrite = async (): Promise<void> => {
       damaged.tree('tree').scan(key, null, () => true);
       await write(damaged, true);
     };
-    await expect(scanAndWrite()).rejects.toMatchObject(corrupt);
+    await expect(scanAndWrite()).rejects.toMatchObject(CORRUPT_STORE);
   });
 
   test('writes during the background check are not reported as damage (T11)', async () => {

@@ -8,13 +8,13 @@ import { unknownFormatError } from './unknown-format.ts';
 const MAGIC = 'polder store';
 const FORMAT = 1;
 
-export interface State {
-  /** The driver's record, or null before the first transaction. */
+export interface StoreState {
+  /** An opaque record that the caller commits with each transaction, or null before the first transaction. */
   readonly record: Uint8Array | null;
   readonly sizes: ReadonlyMap<string, TreeSize>;
 }
 
-export const NO_STATE: State = { record: null, sizes: new Map() };
+export const NO_STATE: StoreState = { record: null, sizes: new Map() };
 
 export function encodeOwner(owner: string): Uint8Array {
   const writer = new ByteWriter();
@@ -55,11 +55,11 @@ function isDamagedOwner(stored: Uint8Array, expected: Uint8Array): boolean {
 
 export function differInOneBit(a: Uint8Array, b: Uint8Array): boolean {
   if (a.length !== b.length) return false;
-  const [only = 0, ...more] = a.map((byte, i) => byte ^ (b[i] as number)).filter((bits) => bits !== 0);
-  return only !== 0 && (only & (only - 1)) === 0 && more.length === 0;
+  const [firstDifference = 0, ...otherDifferences] = a.map((byte, i) => byte ^ (b[i] as number)).filter((bits) => bits !== 0);
+  return firstDifference !== 0 && (firstDifference & (firstDifference - 1)) === 0 && otherDifferences.length === 0;
 }
 
-export function encodeState({ record, sizes }: State): Uint8Array {
+export function encodeState({ record, sizes }: StoreState): Uint8Array {
   const writer = new ByteWriter();
   writer.varint(sizes.size);
   for (const [name, { keys, longKeys }] of sizes) {
@@ -72,7 +72,7 @@ export function encodeState({ record, sizes }: State): Uint8Array {
 }
 
 /** Decodes the output of `encodeState`. Throws `MalformedBytes`. */
-export function decodeState(bytes: Uint8Array): State {
+export function decodeState(bytes: Uint8Array): StoreState {
   const reader = new ByteReader(bytes);
   const sizes = new Map<string, TreeSize>();
   for (let remaining = reader.varint(); remaining > 0; remaining--) {

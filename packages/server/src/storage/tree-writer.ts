@@ -9,7 +9,10 @@ import { decodeCount, encodeCount } from './store-state.ts';
 /** Queues one operation of a transaction. If `bytes` is null, the key is removed. */
 export type WriteEntry = (table: string, key: Uint8Array, bytes: Uint8Array | null) => void;
 
-/** Adds the changes of one tree to the current batch and counts its keys. */
+/**
+ * Adds the changes of one tree to the current batch and counts its keys. Keys that are too long for LMDB are split into
+ * pieces; long-keys.ts explains the pieces, links and levels.
+ */
 export class TreeWriter {
   readonly #tables: readonly [string, string];
   readonly #view: ReadView;

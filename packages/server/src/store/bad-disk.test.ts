@@ -39,7 +39,7 @@ describe.each(['raft', 'paxos'] as const)('a damaged store under %s', (consensus
     const opened = vi.spyOn(DurableKvStateMachine.prototype, 'open');
     const starts = new Map<string, { options: MemberOptions; machine: DurableKvStateMachine }>();
     let previous: Promise<unknown> = Promise.resolve();
-    const startOne = (options: MemberOptions & { name: string }): Promise<Member> => {
+    const startInSequence = (options: MemberOptions & { name: string }): Promise<Member> => {
       const member = previous.then(async () => {
         const started = await startMember(options, { sizes });
         starts.set(options.name, { options, machine: opened.mock.contexts.at(-1) as DurableKvStateMachine });
@@ -49,7 +49,7 @@ describe.each(['raft', 'paxos'] as const)('a damaged store under %s', (consensus
       return member;
     };
     const cluster = await startClusterOf(
-      (placement) => startOne({ ...placement, consensus }),
+      (placement) => startInSequence({ ...placement, consensus }),
       (member) => member.put('ready', '', { timeoutMs: 60_000 }),
       { directory, transport: 'tcp' },
     );

@@ -3,9 +3,9 @@ import { describe, expect, it } from 'vitest';
 import { noQuorumError } from '../base/errors.ts';
 import { COMPACTION_STEP, type KvHost, MemberStore, type StoreDependencies } from './member-store.ts';
 
-const NEWEST = 10 ** 6;
-const DONE: KvResult = { type: 'ok', response: { type: 'compact', header: { revision: NEWEST } } };
-const PARTS = {
+const NEWEST_REVISION = 10 ** 6;
+const COMPACTED_RESULT: KvResult = { type: 'ok', response: { type: 'compact', header: { revision: NEWEST_REVISION } } };
+const DEPENDENCIES = {
   space: { admits: () => true },
   limits: { current: DEFAULT_LIMITS },
   alarms: { corruption: { stopsWrites: false } },
@@ -22,22 +22,22 @@ function compact(steps: number): KvRequest & { readonly type: 'compact' } {
  */
 async function stepsProposedBefore(
   request: KvRequest,
-  { compacted = 0, here = NEWEST, newest = NEWEST, result = DONE, isClient = false } = {},
+  { compacted = 0, here = NEWEST_REVISION, newest = NEWEST_REVISION, result = COMPACTED_RESULT, isClient = false } = {},
 ): Promise<KvRequest[]> {
   const proposed: KvRequest[] = [];
-  let known = here;
+  let currentRevision = here;
   const host = {
     options: { cluster: 'polder' },
-    machine: { revision: () => known, compactRevision: () => compacted },
+    machine: { revision: () => currentRevision, compactRevision: () => compacted },
     whenCurrent: async () => {
-      known = newest;
+      currentRevision = newest;
     },
     propose: async (command: Uint8Array) => {
       proposed.push(decodeKvRequest(command));
       return { value: result };
     },
   };
-  const store = new MemberStore(host as unknown as KvHost, PARTS);
+  const store = new MemberStore(host as unknown as KvHost, DEPENDENCIES);
   await (isClient ? store.for(ANN, { refusal: () => null }) : store).propose(request);
   const last = isClient ? { type: 'client', caller: ANN, request } : request;
   expect(proposed.pop()).toEqual(last);
@@ -70,10 +70,10 @@ describe('a compaction', () => {
 it('a physical compaction that loses its leader after it was applied does not claim that nothing changed', async () => {
   const host = {
     options: { cluster: 'polder' },
-    machine: { revision: () => NEWEST, compactRevision: () => 0, versions: { isCompacting: true } },
+    machine: { revision: () => NEWEST_REVISION, compactRevision: () => 0, versions: { isCompacting: true } },
     whenCurrent: () => Promise.reject(noQuorumError()),
-    propose: async () => ({ value: DONE }),
+    propose: async () => ({ value: COMPACTED_RESULT }),
   };
-  const compacted = new MemberStore(host as unknown as KvHost, PARTS).propose({ ...compact(1), physical: true });
+  const compacted = new MemberStore(host as unknown as KvHost, DEPENDENCIES).propose({ ...compact(1), physical: true });
   await expect(compacted).rejects.toMatchObject({ code: 'Unknown', outcome: 'unknown' });
 });

@@ -25,13 +25,13 @@ import {
 
 afterEach(closeMembers);
 
-function startOne(options: MemberOptions): Promise<Member> {
+function startTestMember(options: MemberOptions): Promise<Member> {
   return startTrackedMember({ timing: FAST_TIMING, ...options });
 }
 
 describe('a single member', () => {
   it('a member without options keeps its store in memory', async () => {
-    const member = await startOne({});
+    const member = await startTestMember({});
     expect(await member.put('greeting', 'hello')).toEqual({ revision: 2, previous: null });
     const found = await member.get('greeting');
     expect(found && text(found.value)).toBe('hello');
@@ -49,7 +49,7 @@ describe('a single member', () => {
   });
 
   it('supports etcd’s ranges, deletions, transactions, old revisions and compaction', async () => {
-    const member = await startOne({});
+    const member = await startTestMember({});
     for (const key of ['a/1', 'a/2', 'a/3', 'b']) await member.put(key, key);
     const range = await member.range({ prefix: 'a/' }, { limit: 2 });
     expect(range.kvs.map(({ key }) => text(key))).toEqual(['a/1', 'a/2']);
@@ -70,7 +70,7 @@ describe('a single member', () => {
   });
 
   it('returns copies, so changing them affects nothing', async () => {
-    const member = await startOne({});
+    const member = await startTestMember({});
     const events = member.watch('key', { previous: true });
     await member.put('key', 'old');
     const [{ previous }, found] = [await member.put('key', 'new', { previous: true }), await member.get('key')];
@@ -86,7 +86,7 @@ describe('a single member', () => {
   });
 
   it('deletes nothing if the upper bound is below all keys', async () => {
-    const member = await startOne({});
+    const member = await startTestMember({});
     for (const key of ['a', 'b']) await member.put(key, '');
     for (const to of ['', '\0']) {
       for (const from of ['', 'a']) expect(await member.delete({ from, to })).toMatchObject({ deleted: 0 });
@@ -95,7 +95,7 @@ describe('a single member', () => {
   });
 
   it('rejects a request that could not be decoded from the log, which would stop all members', async () => {
-    const member = await startOne({});
+    const member = await startTestMember({});
     const requests = [
       { success: [{ type: 'range', key: 'key', sortOrder: 'descending' }] },
       { success: [{ type: 'compact', revision: 1 }] },
@@ -246,7 +246,7 @@ describe('a session', () => {
   });
 
   it('a failed close can be retried', async () => {
-    const member = await startOne({});
+    const member = await startTestMember({});
     const session = await member.session();
     await expect(session.close({ signal: AbortSignal.abort() })).rejects.toMatchObject({ code: 'Aborted' });
     await session.close();

@@ -7,20 +7,20 @@ const ELECTION_MS = 3_000;
 export class LeaderlessNotifier {
   readonly #hasLeader: () => boolean;
   readonly #onWaiting: (isWaiting: boolean) => void;
-  readonly #afterMs: number;
+  readonly #reportAfterMs: number;
   /** When the leader was lost, or null while there is one. */
   #leaderlessSinceMs: number | null = null;
   #isReported = false;
 
   constructor(hasLeader: () => boolean, onWaiting: (isWaiting: boolean) => void, afterMs = ELECTION_MS) {
-    this.#afterMs = afterMs;
+    this.#reportAfterMs = afterMs;
     this.#hasLeader = hasLeader;
     this.#onWaiting = onWaiting;
   }
 
   /** Calls `wake` when it is time for the next check. The caller clears the timer. */
   schedule(wake: () => void): NodeJS.Timeout {
-    return setTimeout(wake, this.#afterMs / 3).unref();
+    return setTimeout(wake, this.#reportAfterMs / 3).unref();
   }
 
   /** Checks whether there is a leader, and calls the listener if that has changed. Rethrows the listener's errors. */
@@ -28,7 +28,7 @@ export class LeaderlessNotifier {
     const nowMs = performance.now();
     this.#leaderlessSinceMs = this.#hasLeader() ? null : (this.#leaderlessSinceMs ?? nowMs);
     const isWaiting =
-      this.#leaderlessSinceMs !== null && (this.#isReported || nowMs >= this.#leaderlessSinceMs + this.#afterMs);
+      this.#leaderlessSinceMs !== null && (this.#isReported || nowMs >= this.#leaderlessSinceMs + this.#reportAfterMs);
     if (isWaiting === this.#isReported) return;
     this.#isReported = isWaiting;
     this.#onWaiting(isWaiting);

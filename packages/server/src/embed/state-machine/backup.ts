@@ -20,7 +20,7 @@ import { FileDisk } from '../../storage/disk/file-disk.ts';
 import type { Owner } from '../../storage/disk/identity.ts';
 import { machineKind } from '../../storage/disk/state-kind.ts';
 import { syncDirectory } from '../../storage/disk/sync-directory.ts';
-import { Completions, FIRST_INDEX, firstStore, firstTerm, recordInLog } from '../../storage/restore/first-log.ts';
+import { Completions, FIRST_INDEX, firstStoreName, firstTerm, recordInLog } from '../../storage/restore/first-log.ts';
 import { SessionRecords } from '../sessions/session-records.ts';
 import { jsonCodec } from './codec/codec.ts';
 import { CopyReceiver } from './disk/disk-copy.ts';
@@ -86,7 +86,7 @@ export async function restoreReplicated(options: RestoreReplicatedOptions): Prom
     owner,
     () => checksumOfBackup(file),
     async (directory, term) => {
-      const stateFile = stateMachine === undefined ? snapshotFile(FIRST_INDEX) : firstStore(term);
+      const stateFile = stateMachine === undefined ? snapshotFile(FIRST_INDEX) : firstStoreName(term);
       const path = join(directory, stateFile);
       if (stateMachine === undefined) await restoreInMemory(file, path, term);
       else await restoreOnDisk(stateMachine(), file, path, term);

@@ -1,4 +1,7 @@
-/** Turns the shadow's changes into commands, and proposes them. */
+/**
+ * Proposes a batch: the page changes that transactions made in the shadow, this member's private copy of the database.
+ * A large batch is split into parts, each of which is one log command.
+ */
 import { randomInt } from 'node:crypto';
 import { ByteWriter } from '@polder/core';
 import { encodeOutcomes, encodePart, type Outcome } from '../machine/commands.ts';

@@ -1,4 +1,7 @@
-/** Runs calls on the shadow's connection, each as one SQLite transaction. */
+/**
+ * Runs each call of a transaction function as one SQLite transaction. The connection is to the shadow, a private copy
+ * of the database whose changed pages are replicated afterwards.
+ */
 import type { DatabaseSync, StatementSync } from 'node:sqlite';
 import { PolderError } from '@polder/core';
 import { isThenable } from '../../embed/state-machine/execution.ts';

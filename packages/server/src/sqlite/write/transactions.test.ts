@@ -63,37 +63,37 @@ describe('a transaction that fails changes nothing, and does not affect the rest
     ],
     ["a change of Polder's tables", runSql('drop table [POLDER_STATE]'), refusalMatching(/tables of Polder/)],
   ])('%s', async (_, run, error) => {
-    const { db, add: addAlone, texts } = await start();
+    const { db, add: addAlone, texts: readTexts } = await start();
     const failing = db.transaction('failing', (sql) => {
       add(sql, 'undone');
       return run(sql);
     });
     const outcomes = await Promise.allSettled([addAlone('before'), failing(), addAlone('after')]);
     expect(outcomes[1]).toMatchObject({ status: 'rejected', reason: { outcome: 'notApplied', ...error } });
-    expect(await texts()).toEqual(['before', 'after']);
+    expect(await readTexts()).toEqual(['before', 'after']);
   });
 
   it('a transaction whose changes exceed the size limit', async () => {
-    const { db, add: addAlone, texts } = await start();
+    const { db, add: addAlone, texts: readTexts } = await start();
     const huge = db.execute('insert into notes values (99, null), (98, zeroblob(14e7))');
     await Promise.all([expect(huge).rejects.toMatchObject({ code: 'TransactionTooLarge' }), addAlone('after')]);
-    expect(await texts()).toEqual(['after']);
+    expect(await readTexts()).toEqual(['after']);
   });
 });
 
 it('an asynchronous transaction may wait for its own statements', async () => {
-  const { db, texts } = await start();
+  const { db, texts: readTexts } = await start();
   const addTwo = db.transaction('addTwo', async (sql, text: string) => {
     await Promise.resolve(add(sql, `${text}1`));
     await new Promise((resolve) => process.nextTick(resolve));
     return add(sql, `${text}2`).lastInsertRowid;
   });
   expect(await Promise.all([addTwo('a'), addTwo('b')])).toEqual([2, 4]);
-  expect(await texts()).toEqual(['a1', 'a2', 'b1', 'b2']);
+  expect(await readTexts()).toEqual(['a1', 'a2', 'b1', 'b2']);
 });
 
 it('a transaction that calls another one fails, and neither has an effect', async () => {
-  const { db, add: addAlone, texts } = await start();
+  const { db, add: addAlone, texts: readTexts } = await start();
   const nested = [
     db.transaction('unawaited', (sql) => void [add(sql, 'outer'), addAlone('inner').catch(() => undefined)]),
     db.transaction('swallowed', async (sql) => {
@@ -104,11 +104,11 @@ it('a transaction that calls another one fails, and neither has an effect', asyn
   for (const call of nested)
     await expect(call()).rejects.toMatchObject({ code: 'StatementRefused', outcome: 'notApplied' });
   await addAlone('after');
-  expect(await texts()).toEqual(['after']);
+  expect(await readTexts()).toEqual(['after']);
 });
 
 it('a statement throws after its transaction has ended, also inside the next one', async () => {
-  const { db, texts } = await start();
+  const { db, texts: readTexts } = await start();
   let leakedStatement: Statement | undefined;
   const keep = db.transaction('keep', (sql) => {
     leakedStatement ??= sql.prepare('insert into notes (text) values (random())');
@@ -117,7 +117,7 @@ it('a statement throws after its transaction has ended, also inside the next one
   await keep();
   expect(() => leakedStatement?.run()).toThrow(expect.objectContaining({ code: 'TransactionEnded' }));
   await expect(keep()).rejects.toMatchObject({ code: 'TransactionEnded' });
-  expect(await texts()).toHaveLength(1);
+  expect(await readTexts()).toHaveLength(1);
 });
 
 it('a forgotten await is a warning, while another unhandled rejection still ends the process', () => {

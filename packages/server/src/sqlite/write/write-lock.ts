@@ -1,6 +1,6 @@
 /**
- * Lets one member at a time create a batch. The leader grants the lock in FIFO order. It is only an optimization: if
- * two members believe that they hold it, the first batch in the log wins and the other member retries.
+ * Lets one member at a time execute a batch of transactions. The leader grants the lock in FIFO order. It is only an
+ * optimization: if two members believe that they hold it, the first batch in the log wins and the other member retries.
  */
 import { randomInt } from 'node:crypto';
 import type { LockFrame } from './frames.ts';
@@ -47,8 +47,8 @@ export class LockGrantor {
 }
 
 /**
- * A member's side of the lock. It is also the mutex among local users of the shadow, and in that role it is required
- * for safety.
+ * A member's side of the lock. It is also the mutex among local users of the shadow (the private copy of the database
+ * on which transactions run), and in that role it is required for safety.
  */
 export class WriteLock {
   readonly #sendToLeader: (frame: LockFrame) => void;

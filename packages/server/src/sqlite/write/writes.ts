@@ -1,4 +1,7 @@
-/** Routes this member's calls to the member that executes them, and passes the write lock between members. */
+/**
+ * Routes this member's calls of transaction functions to the member that executes them, and passes the write lock
+ * between members.
+ */
 import { createHash, randomUUID } from 'node:crypto';
 import { type Network, PolderError } from '@polder/core';
 import { CHANNELS } from '../../base/channels.ts';

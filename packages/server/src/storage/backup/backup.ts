@@ -20,7 +20,7 @@ const HASH_BYTES = 32;
 const PIECE_BYTES = 256 * 1024;
 /** Size of one chunk. Producing it takes about a millisecond if the keys are small. */
 const CHUNK_BYTES = 64 * 1024;
-const NOTHING = new Uint8Array(0);
+const EMPTY_BYTES = new Uint8Array(0);
 /** First bytes of every snapshot. */
 const MAGIC = 'PLDS';
 /** Size of the checksum at the end of a snapshot. */
@@ -48,7 +48,7 @@ export class Backup {
    */
   async read(): Promise<Uint8Array> {
     await yieldToEventLoop();
-    if (this.isWhole || this.#isClosed) return NOTHING;
+    if (this.isWhole || this.#isClosed) return EMPTY_BYTES;
     const piece = this.#snapshot.read(CHUNK_BYTES);
     this.#snapshotBytes += piece.length;
     this.#hash.update(piece);

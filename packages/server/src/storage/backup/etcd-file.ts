@@ -86,9 +86,9 @@ async function spoolVersions(backup: string, versions: number) {
 
 function encodeVersion({ key, createRevision, modRevision, version, value, lease }: Version): Uint8Array {
   const revisions = { createRevision: BigInt(createRevision), modRevision: BigInt(modRevision) };
-  const whole = { key, ...revisions, version: BigInt(version), value: value ?? new Uint8Array(0), lease };
+  const keyValue = { key, ...revisions, version: BigInt(version), value: value ?? new Uint8Array(0), lease };
   // For a tombstone etcd stores only the key.
-  return KeyValue.encode(value === null ? { ...whole, modRevision: 0n } : whole).finish();
+  return KeyValue.encode(value === null ? { ...keyValue, modRevision: 0n } : keyValue).finish();
 }
 
 function* readItems(locations: readonly VersionLocation[], versions: number): Generator<BoltItem, void, void> {

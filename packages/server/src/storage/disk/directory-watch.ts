@@ -14,7 +14,7 @@ const MISSING_CODES: readonly unknown[] = ['ENOENT', 'ENOTDIR', 'ESTALE'];
 /** Device and inode number: null if the path does not exist, undefined if `stat` failed for another reason. */
 type Inode = string | null | undefined;
 
-export interface Loss {
+export interface DirectoryLoss {
   readonly error: PolderError;
   /** The log segment that is gone, if the directory itself is still in place. */
   readonly segment?: string;
@@ -25,13 +25,13 @@ export class DirectoryWatch {
   readonly #fileSystem: FileSystem;
   readonly #inode: Promise<Inode>;
   readonly #segments = new Map<string, Promise<Inode>>();
-  readonly #onLost: (loss: Loss) => void;
+  readonly #onLost: (loss: DirectoryLoss) => void;
   readonly #timer: NodeJS.Timeout;
   #isChecking = false;
   #isStopped = false;
 
   /** `onLost` is called at most once. */
-  constructor(directory: string, fileSystem: FileSystem, onLost: (loss: Loss) => void) {
+  constructor(directory: string, fileSystem: FileSystem, onLost: (loss: DirectoryLoss) => void) {
     this.#directory = directory;
     this.#fileSystem = fileSystem;
     this.#onLost = onLost;
@@ -71,7 +71,7 @@ export class DirectoryWatch {
     this.#onLost(loss);
   }
 
-  async #findLoss(): Promise<Loss | null> {
+  async #findLoss(): Promise<DirectoryLoss | null> {
     let segment: string | undefined;
     for (const [name, inode] of this.#segments) {
       if ((await this.#hasChanged(name, inode)) && this.#segments.get(name) === inode) segment ??= name;

@@ -6,7 +6,7 @@ import { dirname, join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { assert, type Disk, type DiskOperation, type DiskResult, PolderError } from '@polder/core';
 import { DirectoryLock, LOCK_FILE } from './directory-lock.ts';
-import { DirectoryWatch, type Loss } from './directory-watch.ts';
+import { DirectoryWatch, type DirectoryLoss } from './directory-watch.ts';
 import { type FileSystem, type OpenFile, protectFiles, realFileSystem } from './file-system.ts';
 import {
   IDENTITY_FILE,
@@ -68,9 +68,12 @@ export class FileDisk implements Disk {
    * The last operation on each file, if it is an append that was submitted in this tick. A sync can be coalesced with
    * it.
    */
-  readonly #coalescable = new Map<string, CoalescableAppend>();
-  /** Files whose write or sync failed. Their content is unknown, so they are not written again (zoo rule R24). */
-  readonly #failed = new Map<string, Failure>();
+  readonly #coalescableAppends = new Map<string, CoalescableAppend>();
+  /**
+   * Files whose write or sync failed. Their content is unknown, so they are not written again (R24 in the zoo, the
+   * catalog of known bugs).
+   */
+  readonly #failedFiles = new Map<string, Failure>();
   #deliver: ((token: number, result: DiskResult) => void) | null = null;
   readonly #closeController = new AbortController();
   readonly #watch: DirectoryWatch;
@@ -136,8 +139,8 @@ export class FileDisk implements Disk {
     if (this.#loss !== null || this.#closed) return Promise.resolve(false);
     const identity = { ...this.identity, ...update };
     this.identity = identity;
-    const before = this.#tails.get(IDENTITY_FILE) ?? Promise.resolve();
-    const isWritten = before
+    const predecessors = this.#tails.get(IDENTITY_FILE) ?? Promise.resolve();
+    const isWritten = predecessors
       .then(async () => {
         // If another directory has taken this path, the write would overwrite its identity.
         if (!(await this.#watch.isInPlace())) return false;
@@ -158,7 +161,7 @@ export class FileDisk implements Disk {
     this.#reportLoss = report;
   }
 
-  #onLost({ error, segment }: Loss): void {
+  #onLost({ error, segment }: DirectoryLoss): void {
     if (segment !== undefined) this.updateIdentity({ lostSegment: segment });
     this.#loss = error;
     this.#reportLoss(error);
@@ -187,13 +190,13 @@ export class FileDisk implements Disk {
     const names = affectedFiles(operation);
     for (const name of names) assert(NAME.test(name) && !isReservedName(name), 'files go by plain names');
     if (operation.type === 'sync' && this.#coalesceSync(token, operation.file)) return;
-    for (const name of names) this.#coalescable.delete(name);
+    for (const name of names) this.#coalescableAppends.delete(name);
     // An operation on the whole directory waits for all earlier ones.
-    const before = names.length === 0 ? [...this.#tails.values()] : names.map((name) => this.#tails.get(name));
+    const predecessors = names.length === 0 ? [...this.#tails.values()] : names.map((name) => this.#tails.get(name));
     const tail =
       operation.type === 'append'
-        ? this.#appendAfter(before, token, operation)
-        : this.#runAfter(before, token, operation);
+        ? this.#appendAfter(predecessors, token, operation)
+        : this.#runAfter(predecessors, token, operation);
     const keys = names.length === 0 ? [''] : names;
     for (const key of keys) this.#tails.set(key, tail);
     // If the result callback throws, this becomes an unhandled rejection. Remove the entry only if no later operation
@@ -208,10 +211,10 @@ export class FileDisk implements Disk {
    * no such append.
    */
   #coalesceSync(token: number, file: string): boolean {
-    const coalescable = this.#coalescable.get(file);
+    const coalescable = this.#coalescableAppends.get(file);
     if (coalescable === undefined) return false;
     coalescable.syncs.push(token);
-    if (coalescable.isWritten) coalescable.synced ??= this.#attempt({ type: 'sync', file });
+    if (coalescable.isWritten) coalescable.synced ??= this.#runOrFail({ type: 'sync', file });
     return true;
   }
 
@@ -219,9 +222,9 @@ export class FileDisk implements Disk {
    * Writes synchronously if the file is open and idle, so that the sync can start while the member does other work.
    * Returns the number of bytes written. Errors are ignored here, and surface when the rest is written.
    */
-  #writeNow(before: Predecessors, { file, bytes }: Append): number {
+  #writeNow(predecessors: Predecessors, { file, bytes }: Append): number {
     const handle = this.#handles.get(file);
-    const isIdle = before.every((each) => each === undefined) && !this.#failed.has(file) && this.#loss === null;
+    const isIdle = predecessors.every((each) => each === undefined) && !this.#failedFiles.has(file) && this.#loss === null;
     if (!isIdle || handle?.file.writeNow === undefined) return 0;
     handle.dirty = true;
     try {
@@ -244,24 +247,24 @@ export class FileDisk implements Disk {
     await this.#lock.release();
   }
 
-  async #runAfter(before: Predecessors, token: number, operation: DiskOperation): Promise<void> {
-    await Promise.all(before);
-    this.#complete(token, await this.#attempt(operation));
+  async #runAfter(predecessors: Predecessors, token: number, operation: DiskOperation): Promise<void> {
+    await Promise.all(predecessors);
+    this.#complete(token, await this.#runOrFail(operation));
   }
 
-  async #appendAfter(before: Predecessors, token: number, operation: Append): Promise<void> {
+  async #appendAfter(predecessors: Predecessors, token: number, operation: Append): Promise<void> {
     const { file, bytes } = operation;
-    const written = this.#writeNow(before, operation);
+    const written = this.#writeNow(predecessors, operation);
     // An empty append must still create the file.
     const isWritten = written > 0 && written === bytes.length;
     const coalescable: CoalescableAppend = { syncs: [], isWritten, synced: null };
-    this.#coalescable.set(file, coalescable);
-    await Promise.all(before);
-    if (this.#coalescable.get(file) === coalescable) this.#coalescable.delete(file);
+    this.#coalescableAppends.set(file, coalescable);
+    await Promise.all(predecessors);
+    if (this.#coalescableAppends.get(file) === coalescable) this.#coalescableAppends.delete(file);
     const rest = { ...operation, bytes: bytes.subarray(written) };
-    const result: DiskResult = isWritten ? { type: 'done' } : await this.#attempt(rest);
+    const result: DiskResult = isWritten ? { type: 'done' } : await this.#runOrFail(rest);
     if (coalescable.syncs.length === 0) return this.#complete(token, result);
-    const synced = await (coalescable.synced ?? this.#attempt({ type: 'sync', file }));
+    const synced = await (coalescable.synced ?? this.#runOrFail({ type: 'sync', file }));
     this.#complete(token, result);
     for (const each of coalescable.syncs) this.#complete(each, synced);
   }
@@ -270,7 +273,7 @@ export class FileDisk implements Disk {
     if (!this.#closed) this.#deliver?.(token, result);
   }
 
-  async #attempt(operation: DiskOperation): Promise<DiskResult> {
+  async #runOrFail(operation: DiskOperation): Promise<DiskResult> {
     const failure = this.#findEarlierFailure(operation);
     if (failure !== undefined) return failure;
     try {
@@ -278,19 +281,19 @@ export class FileDisk implements Disk {
     } catch (error) {
       const failed = asFailure(operation, error);
       if (operation.type === 'append' || operation.type === 'sync' || operation.type === 'truncate') {
-        if (failed.code !== 'ENOENT') this.#failed.set(operation.file, failed);
-      } else if (operation.type === 'syncDirectory') this.#failed.set('', failed);
+        if (failed.code !== 'ENOENT') this.#failedFiles.set(operation.file, failed);
+      } else if (operation.type === 'syncDirectory') this.#failedFiles.set('', failed);
       return failed;
     }
   }
 
   #findEarlierFailure(operation: DiskOperation): Failure | undefined {
     if (this.#loss !== null) return { type: 'error', code: this.#loss.code, message: this.#loss.message };
-    if (operation.type === 'syncDirectory') return this.#failed.get('');
+    if (operation.type === 'syncDirectory') return this.#failedFiles.get('');
     if (operation.type === 'append' || operation.type === 'sync' || operation.type === 'truncate') {
-      return this.#failed.get(operation.file);
+      return this.#failedFiles.get(operation.file);
     }
-    return operation.type === 'rename' ? this.#failed.get(operation.file) : undefined;
+    return operation.type === 'rename' ? this.#failedFiles.get(operation.file) : undefined;
   }
 
   async #run(operation: DiskOperation): Promise<DiskResult> {
@@ -318,7 +321,7 @@ export class FileDisk implements Disk {
         this.#watch.untrack(operation.file);
         await this.#closeHandle(operation.file);
         await this.#fileSystem.unlink(this.#path(operation.file));
-        this.#failed.delete(operation.file);
+        this.#failedFiles.delete(operation.file);
         return { type: 'done' };
       case 'list': {
         const names = await this.#fileSystem.readdir(this.directory);
@@ -344,8 +347,7 @@ export class FileDisk implements Disk {
   }
 
   /**
-   * Waits for free space if that can resolve the error; otherwise rethrows it. A failed sync is never retried (zoo rule
-   * R24).
+   * Waits for free space if that can resolve the error; otherwise rethrows it. A failed sync is never retried (R24).
    */
   async #waitForSpace(error: unknown): Promise<void> {
     if (!this.#waitsWhenFull || !isOutOfSpace(error)) throw error;
@@ -379,7 +381,7 @@ export class FileDisk implements Disk {
     for (const name of [from, to]) this.#watch.untrack(name);
     await this.#closeHandle(to);
     await this.#fileSystem.rename(this.#path(from), this.#path(to));
-    this.#failed.delete(to);
+    this.#failedFiles.delete(to);
     this.#watch.track(to);
     const handle = this.#handles.get(from);
     if (handle !== undefined) {

@@ -1,6 +1,6 @@
 /**
- * Records which member and cluster a data directory belongs to. The file is written durably before anything else (zoo
- * rule R26).
+ * Records which member and cluster a data directory belongs to. The file is written durably before anything else, so
+ * that a member that has lost its data is never mistaken for the original (R26 in the zoo, the catalog of known bugs).
  */
 import { randomInt } from 'node:crypto';
 import { join } from 'node:path';
@@ -41,8 +41,8 @@ export interface Identity {
   /** Code of the error after which the member decided to replace itself. The next start quarantines the files. */
   readonly unusable?: string;
   /**
-   * The directory id that the next identity will use. The member named it in a replacement request while it was still
-   * running.
+   * The directory id that the replacement's identity will use. The member announced this id in its replacement request
+   * before it stopped.
    */
   readonly successor?: number;
   /**
@@ -66,10 +66,10 @@ const RAFT = 'raft';
  * `CorruptIdentity`, `CorruptLog`, `UnknownFormat` or a file system error.
  */
 export async function readOrMakeIdentity(path: string, owner: Owner, fileSystem: FileSystem): Promise<Identity> {
-  const found = await readIdentity(path, fileSystem);
-  if (found === null) return makeIdentity(path, owner, fileSystem);
-  checkOwner(path, found, owner);
-  const checked = await checkLogSegments(path, found, fileSystem);
+  const storedIdentity = await readIdentity(path, fileSystem);
+  if (storedIdentity === null) return makeIdentity(path, owner, fileSystem);
+  checkOwner(path, storedIdentity, owner);
+  const checked = await checkLogSegments(path, storedIdentity, fileSystem);
   return owner.state === undefined ? checked : checkStateKind(path, checked, owner.state, fileSystem);
 }
 
@@ -81,9 +81,9 @@ export function isLogSegment(name: string): boolean {
  * Rejects a directory that has lost log segments. Peers would still accept the member, although it has forgotten its
  * votes.
  */
-async function checkLogSegments(path: string, found: Identity, fileSystem: FileSystem): Promise<Identity> {
-  const { lostSegment, ...identity } = found;
-  if (identity.number === undefined && lostSegment === undefined) return found;
+async function checkLogSegments(path: string, storedIdentity: Identity, fileSystem: FileSystem): Promise<Identity> {
+  const { lostSegment, ...identity } = storedIdentity;
+  if (identity.number === undefined && lostSegment === undefined) return storedIdentity;
   const segments = (await fileSystem.readdir(path)).filter(isLogSegment);
   if (segments.length === 0 || (lostSegment !== undefined && !segments.includes(lostSegment))) {
     const what = lostSegment === undefined ? `The log in ${path}` : join(path, lostSegment);
@@ -93,16 +93,16 @@ async function checkLogSegments(path: string, found: Identity, fileSystem: FileS
   return identity;
 }
 
-function checkOwner(path: string, found: Identity, owner: Owner): void {
-  if (found.formatVersion !== FORMAT_VERSION) throw unknownFormatError(path, found.formatVersion, FORMAT_VERSION);
-  if (found.cluster !== owner.cluster || found.member !== owner.member) {
+function checkOwner(path: string, storedIdentity: Identity, owner: Owner): void {
+  if (storedIdentity.formatVersion !== FORMAT_VERSION) throw unknownFormatError(path, storedIdentity.formatVersion, FORMAT_VERSION);
+  if (storedIdentity.cluster !== owner.cluster || storedIdentity.member !== owner.member) {
     throw new PolderError(
       'WrongDirectory',
-      `${path} belongs to member ${JSON.stringify(found.member)} of cluster ${JSON.stringify(found.cluster)}, not to ` +
+      `${path} belongs to member ${JSON.stringify(storedIdentity.member)} of cluster ${JSON.stringify(storedIdentity.cluster)}, not to ` +
         `${JSON.stringify(owner.member)} of ${JSON.stringify(owner.cluster)}. Check the path of the data directory.`,
     );
   }
-  const [logProtocol, ownProtocol] = [found.consensus ?? RAFT, owner.consensus ?? RAFT];
+  const [logProtocol, ownProtocol] = [storedIdentity.consensus ?? RAFT, owner.consensus ?? RAFT];
   if (logProtocol !== ownProtocol) {
     const remedy = `Start the member with consensus "${logProtocol}", or give it an empty directory in a new cluster.`;
     throw new PolderError(
@@ -115,19 +115,19 @@ function checkOwner(path: string, found: Identity, owner: Owner): void {
 /** Checks that the log belongs to the expected kind of state, and records the kind if the identity lacks it. */
 async function checkStateKind(
   path: string,
-  found: Identity,
+  storedIdentity: Identity,
   state: StateKind,
   fileSystem: FileSystem,
 ): Promise<Identity> {
-  const storedKind = found.state ?? (await findStateKind(path, fileSystem)) ?? state;
+  const storedKind = storedIdentity.state ?? (await findStateKind(path, fileSystem)) ?? state;
   if (!isSameState(storedKind, state)) {
     const what = `${path} contains ${describeState(storedKind)}, but was opened for ${describeState(state)}`;
     throw new PolderError('WrongState', `${what}. Nothing was changed. Choose another data directory.`);
   }
   // Keep a state machine name that was recorded earlier.
   const kindToRecord = storedKind.length > state.length ? storedKind : state;
-  if (found.state === kindToRecord) return found;
-  const identity = { ...found, state: kindToRecord };
+  if (storedIdentity.state === kindToRecord) return storedIdentity;
+  const identity = { ...storedIdentity, state: kindToRecord };
   await writeIdentity(path, identity, fileSystem);
   return identity;
 }

@@ -40,8 +40,8 @@ export async function setAside(directory: string, owner: Owner, fileSystem: File
       if (isOld) await fileSystem.rename(join(directory, name), join(unfinished, name));
     }
     await syncDirectory(unfinished, fileSystem);
-    const former = await readIdentity(unfinished, fileSystem).catch(() => null);
-    await makeIdentity(directory, { ...owner, replaces: true }, fileSystem, former?.successor);
+    const formerIdentity = await readIdentity(unfinished, fileSystem).catch(() => null);
+    await makeIdentity(directory, { ...owner, replaces: true }, fileSystem, formerIdentity?.successor);
     const numbers = names.flatMap((name) => FINISHED_FOLDER.exec(name)?.[1] ?? []).map(Number);
     await keepLargest(numbers.map((number) => join(directory, `replaced-${number}`)));
     const finished = join(directory, `replaced-${Math.max(0, ...numbers) + 1}`);
@@ -55,8 +55,8 @@ export async function setAside(directory: string, owner: Owner, fileSystem: File
 
 /** Deletes all folders but the largest. The latest ones may be nearly empty, while an earlier one has the data. */
 async function keepLargest(folders: readonly string[]): Promise<void> {
-  const sized = await Promise.all(folders.map(async (path) => ({ path, bytes: await folderSize(path) })));
-  for (const { path } of sized.toSorted((a, b) => b.bytes - a.bytes).slice(1)) {
+  const sizedFolders = await Promise.all(folders.map(async (path) => ({ path, bytes: await folderSize(path) })));
+  for (const { path } of sizedFolders.toSorted((a, b) => b.bytes - a.bytes).slice(1)) {
     await rm(path, { recursive: true, force: true });
   }
 }

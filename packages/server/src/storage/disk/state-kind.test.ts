@@ -44,8 +44,8 @@ describe('a data directory', () => {
     ['a store in memory, by its snapshot', () => writeStore('memory', 9)],
   ])('a state machine rejects the directory of %s, and leaves it unchanged', async (_, populate) => {
     await populate();
-    for (const forget of [async () => {}, removeRecordedKind]) {
-      await forget();
+    for (const prepareIdentity of [async () => {}, removeRecordedKind]) {
+      await prepareIdentity();
       await expect(startReplicated({ dataDirectory, stateMachine: counter })).rejects.toMatchObject({
         code: 'WrongState',
       });
@@ -58,8 +58,8 @@ describe('a data directory', () => {
 
   it.each([1, 9])('a store rejects the directory of a state machine (%i commands)', async (commands) => {
     await writeMachine(commands);
-    for (const forget of [async () => {}, removeRecordedKind]) {
-      await forget();
+    for (const prepareIdentity of [async () => {}, removeRecordedKind]) {
+      await prepareIdentity();
       await expect(startMember({ dataDirectory })).rejects.toMatchObject({ code: 'WrongState' });
     }
     await writeMachine(1);

@@ -15,7 +15,7 @@ export function firstTerm(checksum: number): number {
   return 1 + (checksum % MAX_FIRST_TERM);
 }
 
-export function firstStore(term: number): string {
+export function firstStoreName(term: number): string {
   return `store-${FIRST_INDEX}-${term}`;
 }
 
@@ -27,7 +27,7 @@ export async function recordInLog(
   disk: FileDisk,
   completions: Completions,
   term: number,
-  file = firstStore(term),
+  file = firstStoreName(term),
 ): Promise<void> {
   const submit = (operation: DiskOperation): number => completions.submit(disk, operation);
   const log = new Log({ submit });

@@ -5,7 +5,7 @@ import { COUNT, checkArgument, fields, oneOf, TEXT } from '../../base/arguments.
 import { checksumOfBackup, readBackup } from '../backup/backup.ts';
 import { FileDisk } from '../disk/file-disk.ts';
 import { LmdbStorage } from '../lmdb-storage.ts';
-import { Completions, firstStore, firstTerm, recordInLog } from './first-log.ts';
+import { Completions, firstStoreName, firstTerm, recordInLog } from './first-log.ts';
 
 export interface RestoreOptions {
   /** A file from `polder snapshot save` or `etcdctl snapshot save`. */
@@ -76,19 +76,19 @@ async function fillStore(
   completions: Completions,
   { file, term, skippedRevisions }: { readonly file: string; readonly term: number; readonly skippedRevisions: number },
 ): Promise<void> {
-  const step = async (begin: (token: number) => void): Promise<void> => {
+  const runStoreOperation = async (begin: (token: number) => void): Promise<void> => {
     const result = await completions.next(begin);
     if (result.type === 'error') throw new PolderError(result.code, result.message);
     machine.settle('done');
   };
-  await step((token) => machine.open(token, 'store-0-0'));
-  await step((token) => machine.stage(token, firstStore(term)));
+  await runStoreOperation((token) => machine.open(token, 'store-0-0'));
+  await runStoreOperation((token) => machine.stage(token, firstStoreName(term)));
   const decoder = new SnapshotDecoder(new KvSnapshotFounder(machine.staging, { skippedRevisions }));
   for await (const piece of readBackup(file)) {
     decoder.write(piece);
-    if (machine.stagedBytes >= STAGED_BYTES_MAX) await step((token) => machine.flushStage(token));
+    if (machine.stagedBytes >= STAGED_BYTES_MAX) await runStoreOperation((token) => machine.flushStage(token));
   }
   decoder.end();
-  await step((token) => machine.finishStage(token, term));
+  await runStoreOperation((token) => machine.finishStage(token, term));
   machine.adopt();
 }

@@ -23,7 +23,7 @@ async function startCluster(settings: Settings) {
   };
   const [m1, m2, m3] = await Promise.all([start('m1'), start('m2'), start('m3')]);
   await expect.poll(() => m1.put('balance', BALANCE)).toBeDefined();
-  await fill(m1);
+  await triggerSnapshot(m1);
   await expectBalance(m3);
   const directory = join(root, 'm3');
   const findFile = (pattern: RegExp): string =>
@@ -32,7 +32,7 @@ async function startCluster(settings: Settings) {
 }
 
 /** Writes enough entries to trigger a snapshot. */
-async function fill(member: Member): Promise<void> {
+async function triggerSnapshot(member: Member): Promise<void> {
   for (let i = 0; i < 25; i++) await expect.poll(() => member.put(`key/${i}`, `${i}`)).toBeDefined();
 }
 
@@ -54,7 +54,7 @@ async function expectBalance(member: Member): Promise<void> {
 }
 
 /** Corrupts the value in place, because the file may be memory-mapped. */
-function flipBalance(path: string): void {
+function corruptBalance(path: string): void {
   const bytes = readFileSync(path);
   expect(bytes.includes(BALANCE)).toBe(true);
   const file = openSync(path, 'r+');
@@ -75,7 +75,7 @@ test('a bit that flips while the member runs is repaired, twice', async () => {
   for (const repairs of [1, 2]) {
     // Defragment waits for a checkpoint, so the value is then read from the file.
     expect((await post(m3, 'maintenance/defragment')).status).toBe(200);
-    flipBalance(store());
+    corruptBalance(store());
     await expectRepaired(m3, repairs, [m1, m2]);
   }
 });
@@ -84,7 +84,7 @@ test('a flipped bit, broken pages and a missing store at startup are repaired, w
   const { m1, m2, m3, start, store, directory } = await startCluster({ autoReplace: true });
   const breakPages = (path: string): void => writeFileSync(path, readFileSync(path).fill(0x55, 8_192));
   let member = m3;
-  for (const damage of [flipBalance, flipBalance, breakPages, breakPages, rmSync]) {
+  for (const damage of [corruptBalance, corruptBalance, breakPages, breakPages, rmSync]) {
     await post(member, 'maintenance/defragment');
     await member.close();
     const path = store();
@@ -98,9 +98,9 @@ test('a flipped bit, broken pages and a missing store at startup are repaired, w
 
 test('a damaged snapshot is repaired, without a replacement', async () => {
   const { m1, m2, m3, start, directory } = await startCluster({ autoReplace: true, storage: 'memory' });
-  await fill(m3);
+  await triggerSnapshot(m3);
   await m3.close();
-  for (const name of readdirSync(directory)) if (/^snapshot-\d/.test(name)) flipBalance(join(directory, name));
+  for (const name of readdirSync(directory)) if (/^snapshot-\d/.test(name)) corruptBalance(join(directory, name));
   await expectRepaired(await start('m3'), 1, [m1, m2]);
 });
 
@@ -145,7 +145,7 @@ test('a damaged log raises CORRUPT at the others, until the member is replaced',
 
 test('the last member of a cluster that has shrunk keeps a damaged snapshot in place', async () => {
   const { m1, m2, m3, start, directory } = await startCluster({ autoReplace: true, storage: 'memory' });
-  await fill(m3);
+  await triggerSnapshot(m3);
   await m3.close();
   // Restart it with the default sizes, so that it takes no further snapshot and its log shows that it is the only
   // member.
@@ -159,7 +159,7 @@ test('the last member of a cluster that has shrunk keeps a damaged snapshot in p
   }
   await expectBalance(last);
   await last.close();
-  for (const name of readdirSync(directory)) if (/^snapshot-\d/.test(name)) flipBalance(join(directory, name));
+  for (const name of readdirSync(directory)) if (/^snapshot-\d/.test(name)) corruptBalance(join(directory, name));
   await expect(start('m3')).rejects.toMatchObject({ code: 'CorruptSnapshot' });
   expect(readdirSync(directory)).not.toContain('replaced-1');
 });
@@ -171,7 +171,7 @@ test('a member that has reached its quota stays full while it is repaired', asyn
   await expectBalance(full);
   await Promise.all([m1, m2].map((member) => member.close({ handOver: false })));
   await post(full, 'maintenance/defragment');
-  flipBalance(store());
+  corruptBalance(store());
   await expect(full.get('balance', { local: true })).rejects.toMatchObject({ code: 'CorruptStore' });
   await expect.poll(() => fetchMetrics(full)).toContain('polder_store_repairing 1');
   expect(await (await post(full, 'maintenance/status')).text()).toMatch(/alarm:NOSPACE.*alarm:CORRUPT/);
@@ -181,9 +181,9 @@ test('a member without peers does not wait for a repair, even if its log no long
   const options = { dataDirectory: temporaryDirectory(), storage: 'memory' } as const;
   const member = await track(startMember(options, { sizes: SIZES }));
   await member.put('balance', BALANCE);
-  await fill(member);
+  await triggerSnapshot(member);
   await member.close();
   for (const name of readdirSync(options.dataDirectory))
-    if (/^snapshot-\d/.test(name)) flipBalance(join(options.dataDirectory, name));
+    if (/^snapshot-\d/.test(name)) corruptBalance(join(options.dataDirectory, name));
   await expect(track(startMember(options))).rejects.toMatchObject({ code: 'CorruptSnapshot' });
 });

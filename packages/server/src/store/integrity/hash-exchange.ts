@@ -42,18 +42,18 @@ export interface HashExchangeOptions {
   readonly signal: AbortSignal;
 }
 
-interface Target {
+interface HashTarget {
   readonly revision: number;
   /** The compacted revision, or -1 if there was no compaction. */
   readonly compacted: number;
 }
 
-export interface CollectedHashes extends Target {
+export interface CollectedHashes extends HashTarget {
   /** Hashes by member. Members that declined or did not respond are missing. */
   readonly hashes: ReadonlyMap<number, number>;
 }
 
-interface Round extends Target {
+interface Round extends HashTarget {
   readonly hashes: Map<number, number>;
   readonly awaited: Set<number>;
   readonly onComplete: () => void;
@@ -63,7 +63,7 @@ export class HashExchange {
   readonly #options: HashExchangeOptions;
   readonly #network: Network;
   /** Peers for which a hash is being computed, at most one each. */
-  readonly #serving = new Set<number>();
+  readonly #peersBeingServed = new Set<number>();
   #round: Round | null = null;
 
   constructor(options: HashExchangeOptions) {
@@ -80,13 +80,13 @@ export class HashExchange {
     const view = openView();
     if (view === null) return null;
     const { revision, compacted } = view;
-    const complete = new AbortController();
+    const completion = new AbortController();
     const round = {
       revision,
       compacted,
       hashes: new Map<number, number>(),
       awaited: new Set(peers),
-      onComplete: () => complete.abort(),
+      onComplete: () => completion.abort(),
     };
     this.#round = round;
     const request = (): void => {
@@ -100,7 +100,7 @@ export class HashExchange {
       if (ownHash === null) return null;
       round.hashes.set(self, ownHash);
       const limitMs = RESPONSE_TIMEOUT_MS + SLOW_PEER_FACTOR * (performance.now() - startMs);
-      const options = { signal: AbortSignal.any([signal, complete.signal]), ref: false };
+      const options = { signal: AbortSignal.any([signal, completion.signal]), ref: false };
       if (round.awaited.size > 0) await sleep(limitMs, undefined, options).catch(() => undefined);
       return round;
     } finally {
@@ -109,7 +109,7 @@ export class HashExchange {
     }
   }
 
-  #send(to: number, type: number, { revision, compacted }: Target, hash: number): void {
+  #send(to: number, type: number, { revision, compacted }: HashTarget, hash: number): void {
     const writer = new ByteWriter();
     for (const field of [type, revision, compacted + 1, hash]) writer.varint(field);
     this.#network.send(to, writer.finish());
@@ -127,17 +127,17 @@ export class HashExchange {
     if (round.awaited.size === 0) round.onComplete();
   }
 
-  async #serve(peer: number, target: Target): Promise<void> {
-    if (this.#serving.has(peer)) return;
-    this.#serving.add(peer);
+  async #serve(peer: number, target: HashTarget): Promise<void> {
+    if (this.#peersBeingServed.has(peer)) return;
+    this.#peersBeingServed.add(peer);
     this.#options.onRequest(peer);
     const hash = await this.#hashAt(target);
-    this.#serving.delete(peer);
+    this.#peersBeingServed.delete(peer);
     if (!this.#options.signal.aborted)
       this.#send(peer, hash === null ? MESSAGE.declined : MESSAGE.hash, target, hash ?? 0);
   }
 
-  async #hashAt(target: Target): Promise<number | null> {
+  async #hashAt(target: HashTarget): Promise<number | null> {
     const { openView, untilRevision, signal } = this.#options;
     await untilRevision(target.revision, AbortSignal.timeout(CATCH_UP_MS)).catch(() => undefined);
     const view = openView();
@@ -150,7 +150,7 @@ export class HashExchange {
 
 async function hashAndClose(
   view: HashedView,
-  { revision, compacted }: Target,
+  { revision, compacted }: HashTarget,
   signal: AbortSignal,
 ): Promise<number | null> {
   try {
@@ -170,7 +170,7 @@ function close({ current, past }: VersionsView): void {
   past.close();
 }
 
-function decode(frame: Uint8Array): (Target & { readonly type: number; readonly hash: number }) | null {
+function decode(frame: Uint8Array): (HashTarget & { readonly type: number; readonly hash: number }) | null {
   try {
     const reader = new ByteReader(frame);
     return { type: reader.varint(), revision: reader.varint(), compacted: reader.varint() - 1, hash: reader.varint() };

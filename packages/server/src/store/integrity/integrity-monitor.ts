@@ -27,14 +27,14 @@ const IDLE_MS = 1_000;
  * that a small store is checked in seconds.
  */
 const SCRUB = { stepBytes: 64 * 1024, pauseMs: 400, fastBytes: 8 * 1024 * 1024, fastPauseMs: 20 } as const;
-/** The pause between two passes is a multiple of a pass's duration. */
-const SCRUB_REST = { minMs: 10_000, factor: 4 } as const;
+/** The pause between two scrub passes is `factor` times the duration of a pass, but at least `minMs`. */
+const SCRUB_PASS_PAUSE = { minMs: 10_000, factor: 4 } as const;
 /** Pacing of index building. It is fast, because reads are not fully verified until the indexes are complete. */
 const INDEXING = { stepBytes: 256 * 1024, pauseMs: 1 } as const;
 const BACKFILL = { stepBytes: 64 * 1024, pauseMs: 2, waitMs: 50 } as const;
 /**
  * Pacing of hash comparisons. The first one is delayed longer for a large store, so that it does not slow down a
- * rolling restart.
+ * rolling restart. The pause after a comparison is at least `restFactor` times its duration.
  */
 const COMPARE = { firstMs: 3_000, firstMsPerByte: 1e-3, everyMs: 300_000, restFactor: 50, retryMs: 1_000 } as const;
 /** Errors that only mean that the store was replaced or closed during a step. */
@@ -61,9 +61,9 @@ export class IntegrityMonitor {
   #isBackfilling = false;
   #nextComparisonMs: number;
   /** When an inconclusive comparison may be retried. */
-  #retryMs = 0;
+  #retryAtMs = 0;
   #retries = 0;
-  #hasDiffered = false;
+  #hasSeenMismatch = false;
 
   constructor(host: KvHost, alarms: CorruptionAlarms) {
     this.#host = host;
@@ -82,7 +82,7 @@ export class IntegrityMonitor {
       signal: this.#stopped.signal,
     });
     host.onClose(async () => this.#stopped.abort());
-    void this.#runLoop(() => this.#stepStore());
+    void this.#runLoop(() => this.#runMaintenanceStep());
     void this.#runLoop(() => this.#compareIfDue());
   }
 
@@ -117,8 +117,8 @@ export class IntegrityMonitor {
   }
 
   /**
-   * Whether hashes can be compared. Not with older releases, which do not respond, and not under PBFT, which compares
-   * digests in its own checkpoints and where a Byzantine member could fake a mismatch.
+   * Whether hashes can be compared. They cannot while the cluster may have older releases, which do not respond. PBFT
+   * also disables this: its checkpoints already compare digests, and a Byzantine member could fake a mismatch.
    */
   get #mayCompare(): boolean {
     const host = this.#host;
@@ -143,7 +143,7 @@ export class IntegrityMonitor {
         pauseMs = await step();
       } catch (error) {
         this.#onError(error, store);
-        pauseMs = SCRUB_REST.minMs;
+        pauseMs = SCRUB_PASS_PAUSE.minMs;
       }
     }
   }
@@ -163,7 +163,7 @@ export class IntegrityMonitor {
     this.#host.options.logger.error({ err: damage }, message);
   }
 
-  #stepStore(): number {
+  #runMaintenanceStep(): number {
     const store = this.#store;
     if (store === null || isDamaged(this.#host)) return IDLE_MS;
     const { damage = null } = store.engine;
@@ -194,7 +194,7 @@ export class IntegrityMonitor {
     if (!isPassComplete) return this.#scrubbedBytes < SCRUB.fastBytes ? SCRUB.fastPauseMs : SCRUB.pauseMs;
     const durationMs = Math.round(nowMs - this.#passStartMs);
     this.#passStartMs = null;
-    this.#nextPassMs = nowMs + Math.max(SCRUB_REST.minMs, SCRUB_REST.factor * durationMs);
+    this.#nextPassMs = nowMs + Math.max(SCRUB_PASS_PAUSE.minMs, SCRUB_PASS_PAUSE.factor * durationMs);
     const level = this.#scrubPasses++ === 0 ? 'info' : 'debug';
     this.#host.options.logger[level]({ store: store.name, durationMs }, 'the scrub has found no damage');
     return IDLE_MS;
@@ -204,7 +204,7 @@ export class IntegrityMonitor {
     const host = this.#host;
     const store = this.#store;
     const startMs = performance.now();
-    if (!this.#mayCompare || startMs < this.#retryMs) return IDLE_MS;
+    if (!this.#mayCompare || startMs < this.#retryAtMs) return IDLE_MS;
     const awaitsChecksums = store?.checksums.awaitsBackfill === true && this.#backfillApprovedStore !== store;
     const isDue = host.status().role === 'leader' && startMs >= this.#nextComparisonMs;
     const members = host.clusterMembers.members.filter((member) => !isUnclaimed(member)).map(({ id }) => id);
@@ -219,13 +219,13 @@ export class IntegrityMonitor {
     const verdict = judgeHashes(members, collected.hashes);
     this.#onVerdict(verdict, collected);
     const endMs = performance.now();
-    const restMs = Math.max(COMPARE.everyMs, COMPARE.restFactor * (endMs - startMs));
+    const pauseMs = Math.max(COMPARE.everyMs, COMPARE.restFactor * (endMs - startMs));
     if (verdict.type === 'agreed') {
       this.#backfillApprovedStore = store;
       this.#retries = 0;
-      this.#nextComparisonMs = endMs + restMs;
+      this.#nextComparisonMs = endMs + pauseMs;
     } else {
-      this.#retryMs = endMs + Math.min(restMs, Math.max(COMPARE.retryMs, endMs - startMs) * 2 ** this.#retries++);
+      this.#retryAtMs = endMs + Math.min(pauseMs, Math.max(COMPARE.retryMs, endMs - startMs) * 2 ** this.#retries++);
     }
     return SCRUB.pauseMs;
   }
@@ -237,9 +237,9 @@ export class IntegrityMonitor {
   #onVerdict(verdict: HashVerdict, { revision, compacted, hashes }: CollectedHashes): void {
     const { cluster, logger } = this.#host.options;
     this.#comparisons[verdict.type]++;
-    const named = [...hashes].map(([id, hash]) => [this.#host.addressesOf(id)?.name ?? id, hash] as const);
-    const fields = { revision, compactRevision: compacted, hashes: Object.fromEntries(named) };
-    if (verdict.type === 'agreed') this.#hasDiffered = false;
+    const hashesByName = [...hashes].map(([id, hash]) => [this.#host.addressesOf(id)?.name ?? id, hash] as const);
+    const fields = { revision, compactRevision: compacted, hashes: Object.fromEntries(hashesByName) };
+    if (verdict.type === 'agreed') this.#hasSeenMismatch = false;
     if (verdict.type !== 'mismatch') {
       logger.info(
         fields,
@@ -247,8 +247,8 @@ export class IntegrityMonitor {
       );
       return;
     }
-    if (!this.#hasDiffered) {
-      this.#hasDiffered = true;
+    if (!this.#hasSeenMismatch) {
+      this.#hasSeenMismatch = true;
       this.#retries = 0;
       logger.warn(fields, 'the members’ hashes differ; comparing them again');
       return;

@@ -20,19 +20,19 @@ beforeEach(() => {
 
 afterEach(stopAll);
 
-function start(name: string, more: Pick<MemberOptions, 'consensus'> = {}): Promise<Member> {
+function start(name: string, overrides: Pick<MemberOptions, 'consensus'> = {}): Promise<Member> {
   return startMember({
     name,
     members: MEMBERS,
     network,
     timing: TIMING,
     dataDirectory: join(directory, name),
-    ...more,
+    ...overrides,
   });
 }
 
-async function startAll(more: Pick<MemberOptions, 'consensus'> = {}): Promise<[Member, Member, Member]> {
-  const started = await Promise.all([start('m1', more), start('m2', more), start('m3', more)]);
+async function startAll(overrides: Pick<MemberOptions, 'consensus'> = {}): Promise<[Member, Member, Member]> {
+  const started = await Promise.all([start('m1', overrides), start('m2', overrides), start('m3', overrides)]);
   members = started;
   await started[0].get('any');
   return started;
@@ -57,13 +57,13 @@ async function expectedCorruptAlarm(member: Member): Promise<object> {
   return { memberID: header.member_id, alarm: 'CORRUPT' };
 }
 
-async function metric(member: Member, series: string): Promise<number> {
+async function fetchMetric(member: Member, series: string): Promise<number> {
   const lines = (await (await fetch(`${member.clientUrl}/metrics`)).text()).split('\n');
   return Number(lines.find((line) => line.startsWith(`${series} `))?.slice(series.length));
 }
 
 const metricReader = (series: string) => (): Promise<number[]> =>
-  Promise.all(members.map((member) => metric(member, series)));
+  Promise.all(members.map((member) => fetchMetric(member, series)));
 const readChecksumFlags = metricReader('polder_store_checksums_complete');
 const countComparisons = async (result: string): Promise<number> =>
   (await metricReader(`polder_hash_comparisons_total{result="${result}"}`)()).reduce((sum, count) => sum + count);
@@ -72,7 +72,7 @@ const fetchStatus = async (member: Member, path: string): Promise<number> =>
 const readBalance = async (member: Member): Promise<string> =>
   text((await member.get('balance'))?.value ?? new Uint8Array());
 
-function flipBalance(name: string): void {
+function corruptBalance(name: string): void {
   const path = join(directory, name, 'store-0-0');
   const bytes = readFileSync(path, 'latin1');
   expect(bytes).toContain('amount=1000');
@@ -98,12 +98,12 @@ describe('a cluster from a release without checksums', () => {
       expect([kvs.length, await readBalance(member)]).toEqual([200, 'amount=1000']);
       expect((await member.get('large'))?.value).toEqual(new Uint8Array(5_000).fill(0x76));
       expect(text((await member.get('k'.repeat(4_000)))?.value ?? new Uint8Array())).toBe('long key');
-      await expect.poll(() => metric(member, 'polder_scrub_passes_total')).toBeGreaterThan(0);
+      await expect.poll(() => fetchMetric(member, 'polder_scrub_passes_total')).toBeGreaterThan(0);
     }
   });
 
   test('if a value differs, CORRUPT is raised, no checksums are added and nothing is overwritten (I6)', async () => {
-    flipBalance('m3');
+    corruptBalance('m3');
     const [m1, m2, m3] = await startAll();
     const alarm = await expectedCorruptAlarm(m3);
     for (const member of members) await expect.poll(() => fetchAlarms(member)).toEqual([alarm]);
@@ -137,9 +137,9 @@ test('a new cluster has checksums from its first checkpoint, and a flipped bit r
   await m3.get('balance');
   // Defragment waits for a checkpoint.
   await post(m3, 'maintenance/defragment');
-  expect(await metric(m3, 'polder_store_checksums_complete')).toBe(1);
+  expect(await fetchMetric(m3, 'polder_store_checksums_complete')).toBe(1);
   await m3.close();
-  flipBalance('m3');
+  corruptBalance('m3');
   const damaged = await start('m3');
   members = [m1, m2, damaged];
   expect(await readBalance(damaged).catch(() => 'rejected')).toMatch(/^(amount=1000|rejected)$/);
