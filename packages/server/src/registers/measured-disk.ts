@@ -30,7 +30,7 @@ export class MeasuredDisk implements CompletingDisk {
     this.#disk.onComplete((token, result) => {
       const file = this.#pendingSizes.get(token);
       this.#pendingSizes.delete(token);
-      if (file !== undefined && result.type === 'size') this.#set(file, result.sizeBytes);
+      if (file !== undefined && result.type === 'size') this.#setSize(file, result.sizeBytes);
       deliver(token, result);
     });
   }
@@ -43,11 +43,11 @@ export class MeasuredDisk implements CompletingDisk {
   #observe(token: number, operation: DiskOperation): void {
     switch (operation.type) {
       case 'append':
-        return this.#set(operation.file, this.#sizeOf(operation.file) + operation.bytes.length);
+        return this.#setSize(operation.file, this.#getSize(operation.file) + operation.bytes.length);
       case 'truncate':
-        return this.#set(operation.file, operation.length);
+        return this.#setSize(operation.file, operation.length);
       case 'rename':
-        this.#set(operation.to, this.#sizeOf(operation.file));
+        this.#setSize(operation.to, this.#getSize(operation.file));
         return this.#forget(operation.file);
       case 'remove':
         return this.#forget(operation.file);
@@ -64,17 +64,17 @@ export class MeasuredDisk implements CompletingDisk {
     }
   }
 
-  #sizeOf(file: string): number {
+  #getSize(file: string): number {
     return this.#sizes.get(file) ?? 0;
   }
 
-  #set(file: string, sizeBytes: number): void {
-    this.#sizeBytes += sizeBytes - this.#sizeOf(file);
+  #setSize(file: string, sizeBytes: number): void {
+    this.#sizeBytes += sizeBytes - this.#getSize(file);
     this.#sizes.set(file, sizeBytes);
   }
 
   #forget(file: string): void {
-    this.#sizeBytes -= this.#sizeOf(file);
+    this.#sizeBytes -= this.#getSize(file);
     this.#sizes.delete(file);
   }
 }

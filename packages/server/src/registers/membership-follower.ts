@@ -1,6 +1,7 @@
 /**
- * Keeps the registers' membership in step with the cluster's. The cluster's log decides each change (core's
- * consensus/epochs.ts). A member proposes a change once it is safe for the registers.
+ * Keeps the registers' membership in step with the cluster's. Each membership of the registers is an epoch, and the
+ * cluster's log decides each change (core's consensus/epochs.ts). A member proposes a change once it is safe for the
+ * registers.
  */
 import {
   type DriverStatus,
@@ -47,9 +48,9 @@ export class MembershipFollower {
   readonly #registers: LocalRegisters;
   readonly #timer: NodeJS.Timeout;
   #configuration: DriverStatus['configuration'] | null = null;
-  #agreed: Membership | null = null;
-  #isDone = false;
-  #changedMs = Number.NEGATIVE_INFINITY;
+  #agreedMembership: Membership | null = null;
+  #isInSync = false;
+  #lastChangeMs = Number.NEGATIVE_INFINITY;
   #retryAtMs = 0;
 
   constructor(cluster: FollowedCluster, member: number, follower: LocalRegisters) {
@@ -67,23 +68,23 @@ export class MembershipFollower {
   check(): void {
     const { configuration } = this.#cluster.status();
     const agreed = this.#cluster.machine.registers;
-    if (configuration !== this.#configuration || agreed !== this.#agreed) {
-      this.#isDone = false;
-      this.#changedMs = performance.now();
+    if (configuration !== this.#configuration || agreed !== this.#agreedMembership) {
+      this.#isInSync = false;
+      this.#lastChangeMs = performance.now();
     }
-    if (agreed !== this.#agreed) this.#retryAtMs = 0;
+    if (agreed !== this.#agreedMembership) this.#retryAtMs = 0;
     this.#configuration = configuration;
-    this.#agreed = agreed;
-    if (this.#isDone) return;
+    this.#agreedMembership = agreed;
+    if (this.#isInSync) return;
     if (configuration.members.length === 0) this.#registers.leave();
     if (agreed?.members.includes(this.#member) === true) this.#registers.open(agreed.first);
     const status = this.#registers.status();
-    if (status !== null) this.#isDone = this.#follow(status);
+    if (status !== null) this.#isInSync = this.#follow(status);
   }
 
   /** Takes the next step towards the cluster's membership. Returns whether the registers already match it. */
   #follow({ membership, voting }: HostStatus): boolean {
-    const [agreed, configuration] = [this.#agreed, this.#cluster.status().configuration];
+    const [agreed, configuration] = [this.#agreedMembership, this.#cluster.status().configuration];
     if (agreed !== null && agreed.epoch > membership.epoch) {
       if (agreed.members.includes(this.#member)) this.#registers.move(agreed);
       return false;
@@ -100,7 +101,7 @@ export class MembershipFollower {
    */
   #shouldPropose(): boolean {
     const nowMs = performance.now();
-    const isDue = this.#cluster.status().role === 'leader' || nowMs >= this.#changedMs + NON_LEADER_DELAY_MS;
+    const isDue = this.#cluster.status().role === 'leader' || nowMs >= this.#lastChangeMs + NON_LEADER_DELAY_MS;
     return isDue && this.#cluster.machine.rules.agreed >= MIN_RULES_VERSION && nowMs >= this.#retryAtMs;
   }
 
@@ -116,7 +117,7 @@ export class MembershipFollower {
   whyRemovalMustWait(members: readonly number[]): string | null {
     this.check();
     const status = this.#registers.status();
-    const hasTimedOut = performance.now() >= this.#changedMs + MAX_WAIT_MS;
+    const hasTimedOut = performance.now() >= this.#lastChangeMs + MAX_WAIT_MS;
     if (
       hasTimedOut ||
       status === null ||
@@ -125,7 +126,7 @@ export class MembershipFollower {
     )
       return null;
     const isSafe = mayAdvanceEpoch(status.membership, status.voting, { members, voters: [] });
-    if (isSafe && !this.#awaitsVoters(status, members)) return null;
+    if (isSafe && !this.#mustWaitForVoters(status, members)) return null;
     return 'Nobody was removed yet, because the registers are still moving to the current members. Try again in a moment.';
   }
 
@@ -134,9 +135,9 @@ export class MembershipFollower {
    * epoch, so quick replacements could leave so few voters that one failure breaks the quorum. An unresponsive member
    * may be removed meanwhile, because it may be what blocks the addition of voters.
    */
-  #awaitsVoters({ membership, voting }: HostStatus, remaining: readonly number[]): boolean {
+  #mustWaitForVoters({ membership, voting }: HostStatus, remaining: readonly number[]): boolean {
     const next = nextMembership(membership, this.#cluster.status().configuration);
     if (next === null || next.voters.every((id) => membership.voters.includes(id))) return false;
-    return voting.some((id) => !remaining.includes(id)) || performance.now() < this.#changedMs + SILENT_AFTER_MS;
+    return voting.some((id) => !remaining.includes(id)) || performance.now() < this.#lastChangeMs + SILENT_AFTER_MS;
   }
 }

@@ -20,7 +20,7 @@ export interface RequestMeter {
 }
 
 export class RegisterMetrics {
-  readonly #seconds = new Map(LEVELS.map((level) => [level, new Histogram(REQUEST_SECONDS)] as const));
+  readonly #durationsByLevel = new Map(LEVELS.map((level) => [level, new Histogram(REQUEST_SECONDS)] as const));
   readonly #requestCounts = new Map<
     string,
     { level: Level; operation: RegisterRequest['type']; outcome: Outcome; count: number }
@@ -29,7 +29,7 @@ export class RegisterMetrics {
   begin({ level, type: operation }: RegisterRequest): RequestMeter {
     const startedMs = performance.now();
     const end = (outcome: Outcome): void => {
-      this.#seconds.get(level)?.observe((performance.now() - startedMs) / 1_000);
+      this.#durationsByLevel.get(level)?.observe((performance.now() - startedMs) / 1_000);
       const key = `${level} ${operation} ${outcome}`;
       const series = this.#requestCounts.get(key) ?? { level, operation, outcome, count: 0 };
       series.count++;
@@ -48,7 +48,7 @@ export class RegisterMetrics {
     out.histogram(
       'polder_registers_request_seconds',
       'Duration of requests, by requested level.',
-      [...this.#seconds].map(([level, seconds]) => [{ level }, seconds] as const),
+      [...this.#durationsByLevel].map(([level, seconds]) => [{ level }, seconds] as const),
     );
     out.gauge(
       'polder_registers_log_bytes',

@@ -94,7 +94,7 @@ const EMPTY_CONTEXT = new Uint8Array(0);
 
 const BYTES = kind(isUint8Array, 'a Uint8Array from an earlier response');
 const VALUE: Kind = (value, name) => (isUint8Array(value) ? null : TEXT(value, name));
-/** `parseTerms` validates the levels. */
+/** `parseRequestOptions` validates the levels. */
 const REQUEST_FIELDS = { ...WAIT_OPTIONS, token: BYTES, level: ANYTHING, degradeTo: ANYTHING };
 const READ_OPTIONS = fields<RegisterReadOptions>(REQUEST_FIELDS);
 const RANGE_OPTIONS = fields<RegisterRangeOptions>({ ...REQUEST_FIELDS, limit: COUNT });
@@ -143,7 +143,7 @@ export class RegistersClient {
   async read(key: string, options: RegisterReadOptions = {}): Promise<RegisterRead> {
     checkArgument(TEXT, key, 'key');
     checkArgument(READ_OPTIONS, options, 'options');
-    const response = await this.#send({ type: 'read', key, ...parseTerms(options) }, options.signal);
+    const response = await this.#send({ type: 'read', key, ...parseRequestOptions(options) }, options.signal);
     assert(response.type === 'read', 'a read is answered as one');
     const { type: _, tag, ...rest } = response;
     return { ...rest, tag: tag === null ? null : formatTag(tag) };
@@ -153,7 +153,7 @@ export class RegistersClient {
   async siblings(key: string, options: SiblingReadOptions = {}): Promise<RegisterSiblings> {
     checkArgument(TEXT, key, 'key');
     checkArgument(READ_OPTIONS, options, 'options');
-    const terms = parseSiblingTerms(options, options.level);
+    const terms = parseSiblingOptions(options, options.level);
     const response = await this.#send({ type: 'readSiblings', key, ...terms }, options.signal);
     assert(response.type === 'siblings', 'siblings are answered as such');
     const { type: _, siblings, ...rest } = response;
@@ -180,7 +180,7 @@ export class RegistersClient {
     checkArgument(TEXT, prefix, 'prefix');
     checkArgument(RANGE_OPTIONS, options, 'options');
     const { limit = DEFAULT_LIMIT } = options;
-    const response = await this.#send({ type: 'range', prefix, limit, ...parseTerms(options) }, options.signal);
+    const response = await this.#send({ type: 'range', prefix, limit, ...parseRequestOptions(options) }, options.signal);
     assert(response.type === 'range', 'a range is answered as one');
     const { type: _, entries, ...rest } = response;
     return { ...rest, entries: entries.map(({ key, value, tag }) => ({ key, value, tag: formatTag(tag) })) };
@@ -201,7 +201,7 @@ export class RegistersClient {
     checkArgument(TEXT, key, 'key');
     checkArgument(WRITE_OPTIONS, options, 'options');
     const tag: Tag | null = options.tag === undefined ? null : parseTag(options.tag);
-    const request = { type: 'write', key, value, tag, ...parseTerms(options) } as const;
+    const request = { type: 'write', key, value, tag, ...parseRequestOptions(options) } as const;
     const response = await this.#send(request, options.signal, options.tag);
     assert(response.type === 'written', 'a write is answered as one');
     const { type: _, ...rest } = response;
@@ -212,7 +212,7 @@ export class RegistersClient {
     checkArgument(TEXT, key, 'key');
     checkArgument(SIBLING_WRITE_OPTIONS, options, 'options');
     const { context = EMPTY_CONTEXT, signal } = options;
-    const terms = parseSiblingTerms(options, options.level);
+    const terms = parseSiblingOptions(options, options.level);
     if ((terms.level as WeakerLevel) === 'weak')
       throw invalidRequest('siblings must be written at level eventual or causal');
     const response = await this.#send({ type: 'writeSibling', key, value, context, ...terms }, signal);
@@ -247,22 +247,23 @@ function checkArgument(expectedKind: Kind, value: unknown, name: string): void {
 }
 
 /**
- * Like `parseTerms`, for siblings. Throws `SiblingsOnly` for the `strong` level, which only untyped callers can pass.
+ * Like `parseRequestOptions`, for siblings. Throws `SiblingsOnly` for the `strong` level, which only untyped callers
+ * can pass.
  */
-function parseSiblingTerms<RequestedLevel extends WeakerLevel>(
+function parseSiblingOptions<RequestedLevel extends WeakerLevel>(
   options: RequestOptions,
   level: RequestedLevel | undefined,
 ): SiblingTerms & { level: RequestedLevel } {
-  const terms = parseTerms({ ...options, ...(level === undefined ? {} : { level }) });
+  const terms = parseRequestOptions({ ...options, ...(level === undefined ? {} : { level }) });
   if (terms.level === 'strong') throw new RegisterError('SiblingsOnly', 'notApplied');
   return { ...terms, level: terms.level as RequestedLevel, degradeTo: null };
 }
 
 /**
- * Converts the options to the request's terms: consistency level, fallback level, timeout and session token. Throws
+ * Converts the options to the engine's form: consistency level, fallback level, timeout and session token. Throws
  * `InvalidRequest` for invalid options.
  */
-function parseTerms({ level = DEFAULT_LEVEL, degradeTo, timeoutMs, token }: RegisterReadOptions): Terms {
+function parseRequestOptions({ level = DEFAULT_LEVEL, degradeTo, timeoutMs, token }: RegisterReadOptions): Terms {
   for (const each of [level, degradeTo ?? level]) {
     if (!LEVELS.includes(each))
       throw invalidRequest(`level must be one of ${LEVELS.join(', ')}, not ${argumentChecks.shown(each)}`);

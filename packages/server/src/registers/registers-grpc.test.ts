@@ -1,4 +1,7 @@
-/** Tests the registers' gRPC service with a client that is generated only from the documented proto file. */
+/**
+ * Tests the registers' gRPC service with a client that is generated only from the documented proto file. The `terms`
+ * field of a request holds its options, and the `served` field of a response says how it was served.
+ */
 
 import { fileURLToPath } from 'node:url';
 import { credentials, loadPackageDefinition, type Metadata, status } from '@grpc/grpc-js';

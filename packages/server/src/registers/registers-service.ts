@@ -1,5 +1,6 @@
 /**
- * A promise-based API for a member's registers. If their engine fails, only the registers stop; the member continues.
+ * A promise-based API for a member's registers (the store with per-request consistency levels). If their engine fails,
+ * only the registers stop; the member continues.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { memberOf, type Network } from '@polder/core';
@@ -60,13 +61,13 @@ export class RegistersService {
   readonly #options: Omit<ServiceOptions, 'first'>;
   readonly #follower: MembershipFollower;
   readonly #network: Network;
-  readonly #waiting = new Map<number, PendingRequest>();
+  readonly #pendingRequests = new Map<number, PendingRequest>();
   #lastId = 0;
-  #held = 0;
-  #stopped = false;
+  #heldRequestCount = 0;
+  #isStopped = false;
   #engine: RegistersEngine | null = null;
   /** Resolves when the engine is open. The field is null while this member has no registers. */
-  #opening: Promise<RegistersEngine | null> | null = null;
+  #openingEngine: Promise<RegistersEngine | null> | null = null;
   #failure: Error | null = null;
   #hasData = false;
 
@@ -91,19 +92,19 @@ export class RegistersService {
     // The member may stop while the engine is opening, so wait until the engine is open before stopping it.
     memberHost.onClose(async () => {
       service.#stop();
-      await (await service.#opening)?.stop();
+      await (await service.#openingEngine)?.stop();
     });
     if (first !== null) void service.#open(memberHost.machine.registers?.first ?? first);
     service.#follower.check();
-    await service.#opening;
+    await service.#openingEngine;
     return service;
   }
 
   /** Opens the registers, unless they are already open. */
   async #open(first: readonly number[]): Promise<void> {
-    if (this.#opening !== null || this.#stopped) return;
+    if (this.#openingEngine !== null || this.#isStopped) return;
     const { isFull: _, ...options } = this.#options;
-    this.#opening = RegistersEngine.open(this.#memberHost, {
+    this.#openingEngine = RegistersEngine.open(this.#memberHost, {
       ...options,
       first,
       network: this.#network,
@@ -113,7 +114,7 @@ export class RegistersService {
       this.#fail(asError(error));
       return null;
     });
-    this.#engine = await this.#opening;
+    this.#engine = await this.#openingEngine;
   }
 
   /**
@@ -121,16 +122,16 @@ export class RegistersService {
    * cluster with the member.
    */
   async #leave(): Promise<void> {
-    const opening = this.#opening;
-    this.#engine?.cancelNow(this.#waiting.keys());
+    const opening = this.#openingEngine;
+    this.#engine?.cancelNow(this.#pendingRequests.keys());
     this.#engine = null;
-    this.#opening = null;
+    this.#openingEngine = null;
     await (await opening)?.stop();
   }
 
   /** Whether this member has registers, even if they have failed. */
   get isMember(): boolean {
-    return this.#opening !== null;
+    return this.#openingEngine !== null;
   }
 
   /** Returns why the cluster must not shrink to these members yet, or null if it may. */
@@ -159,19 +160,19 @@ export class RegistersService {
 
   /** Whether this newly added member has yet to open its registers, or to fetch the data that the request needs. */
   #isPreparing(request: RegisterRequest): boolean {
-    if (this.#stopped || this.#failure !== null) return false;
+    if (this.#isStopped || this.#failure !== null) return false;
     return this.#engine === null || (!isWrite(request) && this.#lacksData);
   }
 
   /** Holds a request until it can be served, or times out. Returns it with the remaining timeout. */
   async #hold(request: RegisterRequest, signal: AbortSignal | undefined): Promise<RegisterRequest> {
-    if (this.#held >= MAX_HELD_REQUESTS) return request;
+    if (this.#heldRequestCount >= MAX_HELD_REQUESTS) return request;
     const deadlineMs = performance.now() + request.timeoutUs / 1_000;
     const remainingMs = (): number => deadlineMs - performance.now();
-    this.#held++;
+    this.#heldRequestCount++;
     while (this.#isPreparing(request) && signal?.aborted !== true && remainingMs() > 0)
       await sleep(Math.min(POLL_MS, remainingMs()));
-    this.#held--;
+    this.#heldRequestCount--;
     return { ...request, timeoutUs: Math.max(1, Math.floor(remainingMs() * 1_000)) };
   }
 
@@ -183,7 +184,7 @@ export class RegistersService {
     const id = ++this.#lastId;
     const cancel = (): void => engine.cancel(id);
     const response = new Promise<SuccessOutcome>((resolve, reject) => {
-      this.#waiting.set(id, { request, resolve, reject });
+      this.#pendingRequests.set(id, { request, resolve, reject });
     });
     signal?.addEventListener('abort', cancel, { once: true });
     engine.request(id, request);
@@ -191,7 +192,7 @@ export class RegistersService {
   }
 
   #earlyRejection(request: RegisterRequest, signal: AbortSignal | undefined): RegisterError | null {
-    if (this.#stopped) return this.#rejectionError(request, 'Stopped');
+    if (this.#isStopped) return this.#rejectionError(request, 'Stopped');
     if (this.#failure !== null) return this.#rejectionError(request, 'Failed');
     if (signal?.aborted === true) return this.#rejectionError(request, 'Cancelled');
     if (!isWrite(request) && this.#lacksData) return this.#rejectionError(request, 'NotServed');
@@ -242,29 +243,29 @@ export class RegistersService {
   }
 
   #onAnswer(id: number, outcome: RegisterOutcome): void {
-    const waiting = this.#waiting.get(id);
-    this.#waiting.delete(id);
+    const waiting = this.#pendingRequests.get(id);
+    this.#pendingRequests.delete(id);
     if (outcome.type !== 'NotApplied' && outcome.type !== 'Unknown') return waiting?.resolve(outcome);
     const { reached } = outcome;
-    const code = this.#stopped && outcome.code === 'Cancelled' ? 'Stopped' : outcome.code;
+    const code = this.#isStopped && outcome.code === 'Cancelled' ? 'Stopped' : outcome.code;
     if (outcome.type === 'NotApplied') return waiting?.reject(new RegisterError(code, 'notApplied', { reached }));
     const tag = outcome.tag === null ? null : formatTag(outcome.tag);
     waiting?.reject(new RegisterError(code, 'unknown', { reached, tag }));
   }
 
   #fail(error: Error): void {
-    if (this.#failure !== null || this.#stopped) return;
+    if (this.#failure !== null || this.#isStopped) return;
     this.#failure = error;
     this.#memberHost.options.logger.error({ err: error }, 'the registers have failed; the replicated store continues');
     // Fail the requests that the engine can no longer complete.
-    for (const { request, reject } of this.#waiting.values()) reject(this.#rejectionError(request, 'Failed', true));
-    this.#waiting.clear();
+    for (const { request, reject } of this.#pendingRequests.values()) reject(this.#rejectionError(request, 'Failed', true));
+    this.#pendingRequests.clear();
     void this.#engine?.stop();
   }
 
   #stop(): void {
-    this.#stopped = true;
+    this.#isStopped = true;
     this.#follower.stop();
-    this.#engine?.cancelNow(this.#waiting.keys());
+    this.#engine?.cancelNow(this.#pendingRequests.keys());
   }
 }

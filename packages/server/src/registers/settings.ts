@@ -2,8 +2,8 @@ import { PolderError, utf8 } from '@polder/core';
 import { type Bucket, type InitialData, MAX_INITIAL_BYTES, MAX_INITIAL_KEYS } from '@polder/core/registers';
 
 /**
- * Settings of the registers. They must be the same on every member. Otherwise one member serves requests that another
- * rejects.
+ * Settings of the registers, the key-value store in which each request chooses its consistency level. They must be the
+ * same on every member. Otherwise one member serves requests that another rejects.
  */
 export interface RegistersSettings {
   /**

@@ -1,4 +1,7 @@
-/** Formats a version's tag for JSON, shells and logs: `physicalMs.logical@member.incarnation.boot`. */
+/**
+ * Formats the tag, which identifies and orders a version of a register, for JSON, shells and logs:
+ * `physicalMs.logical@member.incarnation.boot`.
+ */
 import type { Tag } from '@polder/core/registers';
 import { invalidRequest } from './error.ts';
 

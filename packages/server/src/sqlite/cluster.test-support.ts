@@ -49,7 +49,7 @@ export class SqliteCluster {
   }
 }
 
-export async function startAlone(dataDirectory = temporaryDirectory()): Promise<ReplicatedSqlite> {
+export async function startSingleMember(dataDirectory = temporaryDirectory()): Promise<ReplicatedSqlite> {
   const db = await replicatedSqlite({ dataDirectory });
   onTestFinished(() => db.close());
   return db;

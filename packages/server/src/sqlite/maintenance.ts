@@ -99,7 +99,10 @@ export class Maintenance {
     await replica.checkpoint(() => this.#subprocess.run(job, { timeoutMs: LONG_TIMEOUT_MS }).catch(() => undefined));
   }
 
-  /** Keeps a follower's shadow close to its replica, so that the follower can quickly take over as the writer. */
+  /**
+   * Keeps a follower's shadow (the private copy on which transactions run) close to its replica, so that the follower
+   * can quickly take over as the writer.
+   */
   async #updateShadow({ shadow }: SqliteMachine): Promise<void> {
     if (shadow.isFarBehind) await this.#writes.lock.holdLocally(async () => void (await shadow.catchUp()));
   }
@@ -109,8 +112,8 @@ export class Maintenance {
     const { host } = member;
     if (!member.isLeader || !host.catchUp.isDone) return;
     if (host.machine.rules.agreed < PAGES_VERSION) {
-      // Core raises the version only when every member supports it. An empty database must not wait for that, because a
-      // cluster may be bootstrapped before all its members have started.
+      // The driver raises the state-machine version only when every member supports it. An empty database must not wait
+      // for that, because a cluster may be bootstrapped before all its members have started.
       if (
         machine.legacy !== null ||
         !host.reachable().every(({ id }) => (host.admission.supportOf(id) ?? -1) >= PAGES_VERSION)

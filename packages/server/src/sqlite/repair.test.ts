@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { numbersCte, queryColumn, SqliteCluster, startAlone } from './cluster.test-support.ts';
+import { numbersCte, queryColumn, SqliteCluster, startSingleMember } from './cluster.test-support.ts';
 import { type ReplicatedSqlite, replicatedSqlite } from './index.ts';
 import { SqliteMachine } from './machine/machine.ts';
 
@@ -66,7 +66,7 @@ it.each([
 });
 
 it('an error in the migrations table fails the call, but does not stop the member', async () => {
-  const db = await startAlone();
+  const db = await startSingleMember();
   await db.migrate(SCHEMA);
   const find = vi
     .spyOn(SqliteMachine.prototype, 'findMigration')
@@ -76,7 +76,7 @@ it('an error in the migrations table fails the call, but does not stop the membe
   expect(await queryColumn(db, NOTES)).toEqual(['balance=1000']);
 });
 
-it('damage in the shadow is not replicated by a transaction or a migration', async () => {
+it('damage in the private working copy (shadow) is not replicated by a transaction or a migration', async () => {
   const { all } = await startWithData();
   const shadow = join(all[0].file, '../shadow.db');
   flipBit(shadow);
@@ -95,7 +95,7 @@ it('damage in the shadow is not replicated by a transaction or a migration', asy
 });
 
 it('a backup of a damaged database fails and writes no file', async () => {
-  const db = await startAlone();
+  const db = await startSingleMember();
   await db.migrate(SCHEMA);
   flipBit(`${db.file}-wal`);
   const backup = join(temporaryDirectory(), 'backup.sqlite');
@@ -105,7 +105,7 @@ it('a backup of a damaged database fails and writes no file', async () => {
 
 it('a single member does not start with a changed file, and names the remedy', async () => {
   const dataDirectory = temporaryDirectory();
-  const db = await startAlone(dataDirectory);
+  const db = await startSingleMember(dataDirectory);
   await db.migrate(SCHEMA);
   await db.snapshot();
   const { file } = db;

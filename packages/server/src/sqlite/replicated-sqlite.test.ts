@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { numbersCte, queryColumn, SHORT_LOG, SqliteCluster, startAlone } from './cluster.test-support.ts';
+import { numbersCte, queryColumn, SHORT_LOG, SqliteCluster, startSingleMember } from './cluster.test-support.ts';
 import type { Sql } from './index.ts';
 
 const SEATS = `create table seats (id integer primary key, customer text); ${numbersCte(50)} insert into seats (id) select i from n`;
@@ -104,7 +104,7 @@ describe('during a deployment', () => {
 
 describe('reads', () => {
   it('a read sees a new column through a previously prepared statement', async () => {
-    const db = await startAlone();
+    const db = await startSingleMember();
     await db.migrate('create table notes (id); insert into notes values (1)');
     const all = (sql: Sql) => sql.prepare('select * from notes').all();
     expect(await db.read(all)).toEqual([{ id: 1 }]);
@@ -113,7 +113,7 @@ describe('reads', () => {
   });
 
   it('a read is not affected if the caller later changes its array of values', async () => {
-    const db = await startAlone();
+    const db = await startSingleMember();
     const values = [1];
     const both = Promise.all([db.execute('select ?', values), db.query('select ? as n', values)]);
     values[0] = 2;
@@ -121,7 +121,7 @@ describe('reads', () => {
   });
 
   it('reads stay current after an earlier read has abandoned or returned an iterator', async () => {
-    const db = await startAlone();
+    const db = await startSingleMember();
     await db.migrate(SEATS);
     const rows = await db.read((sql) => {
       sql.prepare('select * from seats').iterate()[Symbol.iterator]().next();
@@ -139,7 +139,7 @@ describe('reads', () => {
     "attach ':memory:' as other",
     "vacuum into 'x'",
   ])('a read rejects %s', async (text) => {
-    const db = await startAlone();
+    const db = await startSingleMember();
     await expect(db.read((sql) => sql.prepare(text).run())).rejects.toMatchObject({ code: 'StatementRefused' });
     await expect(db.query(text)).rejects.toMatchObject({ code: 'StatementRefused' });
   });
@@ -147,13 +147,13 @@ describe('reads', () => {
 
 describe('queries', () => {
   it("consecutive queries succeed, and errors keep SQLite’s codes", async () => {
-    const db = await startAlone();
+    const db = await startSingleMember();
     for (const n of [1, 2, 3]) expect(await db.query('select ? as n', [n])).toEqual([{ n }]);
     await expect(db.query('select * from nowhere')).rejects.toMatchObject({ code: 'ERR_SQLITE_ERROR', errcode: 1 });
   });
 
   it('a query is interrupted by its timeout, by its signal, and when the member closes', async () => {
-    const db = await startAlone();
+    const db = await startSingleMember();
     await expect(db.query(ENDLESS, [], { timeoutMs: 500 })).rejects.toMatchObject({ code: 'Timeout' });
     await expect(db.query(ENDLESS, [], { signal: AbortSignal.timeout(500) })).rejects.toMatchObject({
       code: 'Aborted',
@@ -166,7 +166,7 @@ describe('queries', () => {
 });
 
 it('another program can read the file and checkpoint it, but not write it', async () => {
-  const db = await startAlone();
+  const db = await startSingleMember();
   await db.migrate(SEATS);
   const runExternally = (text: string): string => {
     const program = `const db = new (require('node:sqlite').DatabaseSync)(process.argv[1]);
@@ -183,7 +183,7 @@ it('another program can read the file and checkpoint it, but not write it', asyn
 });
 
 it('snapshot() makes the database durable on demand', async () => {
-  const db = await startAlone();
+  const db = await startSingleMember();
   await db.migrate(SEATS);
   await db.execute('delete from seats');
   const { appliedIndex } = db.status();

@@ -281,8 +281,8 @@ export class ReplicatedSqlite extends HostedMember {
   }
 
   /**
-   * Runs `read` against the database file. Retries if a snapshot from the leader, or the conversion, has removed the
-   * file meanwhile.
+   * Runs `read` against the database file. Retries if the file was removed meanwhile, by a snapshot from the leader or
+   * by the conversion of a legacy database.
    */
   async #inSubprocess<Value>(
     options: SqliteReadOptions & { timeoutMs: number },

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, it } from 'vitest';
-import { NAMES, numbersCte, queryColumn, SqliteCluster, startAlone } from './cluster.test-support.ts';
+import { NAMES, numbersCte, queryColumn, SqliteCluster, startSingleMember } from './cluster.test-support.ts';
 import { restoreSqlite } from './index.ts';
 
 const NOTES = `create table notes (text text); ${numbersCte(2_000)} insert into notes select printf('%100d', i) from n`;
@@ -21,7 +21,7 @@ function simulateCrashAfter(text: string): string {
 }
 
 it('a backup is an ordinary database, and a restored cluster keeps its rowids, triggers and migrations', async () => {
-  const db = await startAlone();
+  const db = await startSingleMember();
   const schema = `${NOTES}; delete from notes where rowid < 2000; create table log (text);
     create trigger noted after insert on notes begin insert into log values (new.text); end`;
   await db.migrate(schema);
@@ -61,7 +61,7 @@ it.each([
   const before = contents();
   await restoreSqlite({ file, dataDirectory });
   expect(contents()).toEqual(before);
-  const db = await startAlone(dataDirectory);
+  const db = await startSingleMember(dataDirectory);
   await db.execute("insert into notes values ('new')");
   expect(await queryColumn(db, 'select count(*) from notes')).toEqual([2_001]);
 });
@@ -82,7 +82,7 @@ it.each<[string, (bytes: Buffer) => Uint8Array | string]>([
 });
 
 it('a backup does not overwrite a concurrent one, and is not written beside a foreign WAL', async () => {
-  const [db, file] = [await startAlone(), join(temporaryDirectory(), 'backup.sqlite')];
+  const [db, file] = [await startSingleMember(), join(temporaryDirectory(), 'backup.sqlite')];
   await db.migrate(NOTES);
   const outcomes = await Promise.allSettled([db.backup(file), db.backup(file)]);
   expect(outcomes.filter(({ status }) => status === 'rejected')).toMatchObject([{ reason: { code: 'NotEmpty' } }]);

@@ -41,9 +41,9 @@ export class LegacyDatabase {
   /** The dedup table of calls. It is maintained because members that still run version 0 expect it in a snapshot. */
   readonly #calls = new SessionTable();
   /** The index of the last log entry that changed the data. */
-  #base = 0;
+  #lastChangeIndex = 0;
   /** The commands of the open transaction, which must be replayed if a migration rolls it back. */
-  #uncommitted: (readonly [command: Uint8Array, index: number])[] = [];
+  #uncommittedCommands: (readonly [command: Uint8Array, index: number])[] = [];
   #retainCount = 0;
   /** Whether the leader has based a batch on an entry that had no effect here. */
   hasDiverged = false;
@@ -58,7 +58,7 @@ export class LegacyDatabase {
     this.#files = { database: openSync(path, 'r+'), log: openSync(`${path}-wal`, 'r+') };
     this.#reader = new Reader(path);
     if (state === undefined) return;
-    this.#base = Number(state['base']);
+    this.#lastChangeIndex = Number(state['base']);
     this.#calls.load(new ByteReader(state['calls'] as Uint8Array));
     this.record = state['record'] as Uint8Array;
   }
@@ -84,7 +84,7 @@ export class LegacyDatabase {
     this.#begin();
     const reader = new ByteReader(command);
     const hasEffect = reader.u8() === MIGRATE ? this.#migrate(reader, index) : this.#applyPart(reader, index);
-    if (isInTransaction(this.#database)) this.#uncommitted.push([command, index]);
+    if (isInTransaction(this.#database)) this.#uncommittedCommands.push([command, index]);
     else this.#replayUncommitted();
     return hasEffect;
   }
@@ -94,8 +94,8 @@ export class LegacyDatabase {
   }
 
   #replayUncommitted(): void {
-    this.#base = Number(this.#database.prepare('select base from polder_state').get()?.['base'] ?? 0);
-    for (const [command, index] of this.#uncommitted.splice(0)) this.apply(command, index);
+    this.#lastChangeIndex = Number(this.#database.prepare('select base from polder_state').get()?.['base'] ?? 0);
+    for (const [command, index] of this.#uncommittedCommands.splice(0)) this.apply(command, index);
   }
 
   #applyPart(reader: ByteReader, index: number): boolean {
@@ -115,16 +115,16 @@ export class LegacyDatabase {
 
   #applyBatch(reader: ByteReader, index: number): boolean {
     const [base, changeset] = [reader.varint(), reader.bytes()];
-    this.hasDiverged ||= base > this.#base;
+    this.hasDiverged ||= base > this.#lastChangeIndex;
     const applyChangeset = (): boolean => changeset.length === 0 || this.#database.applyChangeset(changeset);
-    if (base !== this.#base || !this.#attempt(applyChangeset)) return false;
+    if (base !== this.#lastChangeIndex || !this.#runInSavepoint(applyChangeset)) return false;
     const counterCount = reader.varint();
     for (let at = 0; at < counterCount; at++) {
       const [table, counter] = [reader.string(), reader.varint()];
       this.#database.prepare('delete from sqlite_sequence where name = ?').run(table);
       this.#database.prepare('insert into sqlite_sequence values (?, ?)').run(table, BigInt(counter));
     }
-    if (changeset.length > 0 || counterCount > 0) this.#base = index;
+    if (changeset.length > 0 || counterCount > 0) this.#lastChangeIndex = index;
     for (let outcomes = reader.varint(); outcomes > 0; outcomes--) {
       this.#calls.admit(readCallId(reader));
       reader.bool();
@@ -139,7 +139,7 @@ export class LegacyDatabase {
     const sql = reader.string();
     const triggers = () =>
       database.prepare('select name, sql from polder_triggers').all() as { name: string; sql: string }[];
-    const hasEffect = this.#attempt(() => {
+    const hasEffect = this.#runInSavepoint(() => {
       database.prepare('insert into polder_migrations values (?, ?)').run(Buffer.from(hashSql(sql), 'hex'), index);
       for (const trigger of triggers()) database.exec(trigger.sql);
       database.exec('delete from polder_triggers');
@@ -148,13 +148,13 @@ export class LegacyDatabase {
       for (const { name } of triggers()) database.exec(`drop trigger ${quoteName(name)}`);
       return database.prepare(UNSUPPORTED_SCHEMA).get() === undefined;
     });
-    if (hasEffect) this.#base = index;
+    if (hasEffect) this.#lastChangeIndex = index;
     this.#reader.onHeaderChanged();
     return hasEffect;
   }
 
   /** Rolls the work back unless it returns true. Throws only disk errors. */
-  #attempt(work: () => boolean): boolean {
+  #runInSavepoint(work: () => boolean): boolean {
     let hasSucceeded = false;
     this.#database.exec('savepoint attempt');
     try {
@@ -173,9 +173,9 @@ export class LegacyDatabase {
     this.#calls.save(calls);
     this.#database
       .prepare('insert or replace into polder_state values (1, ?, ?, ?)')
-      .run(this.#base, calls.finish(), record);
+      .run(this.#lastChangeIndex, calls.finish(), record);
     this.#database.exec('commit');
-    this.#uncommitted = [];
+    this.#uncommittedCommands = [];
   }
 
   sync(): Promise<void> {

@@ -25,7 +25,7 @@ export class Batches {
   readonly #replica: Replica;
   /** Sequence number of the last batch in the file at startup. Replay skips the pages of all batches up to it. */
   readonly #fileSequence: number;
-  #unfinished: UnfinishedBatch | null = null;
+  #unfinishedBatch: UnfinishedBatch | null = null;
   #sequence: number;
   #checksum: number;
   /** The dedup table: the calls that have an outcome. */
@@ -58,7 +58,7 @@ export class Batches {
   }
 
   get state(): Omit<StoredState, 'record' | 'usesPages'> {
-    const batch = this.#unfinished;
+    const batch = this.#unfinishedBatch;
     const spool = batch === null ? null : { batchId: batch.batchId, bytes: batch.spoolBytes };
     return { sequence: this.#sequence, checksum: this.#checksum, calls: this.calls, spool };
   }
@@ -70,7 +70,7 @@ export class Batches {
       this.#stage(batch, decodePart(command));
       this.#replica.spill();
     }
-    this.#unfinished = batch;
+    this.#unfinishedBatch = batch;
   }
 
   /**
@@ -97,9 +97,9 @@ export class Batches {
       this.#replica.fail(`it lacks the batches from ${this.#sequence + 1} to ${sequence - 1}`);
     if (index === 0) {
       this.#replica.rollback();
-      this.#unfinished = { batchId, pageNumbers: [], outcomes: [], spoolBytes: 0 };
+      this.#unfinishedBatch = { batchId, pageNumbers: [], outcomes: [], spoolBytes: 0 };
     }
-    const batch = this.#unfinished;
+    const batch = this.#unfinishedBatch;
     return batch?.batchId === batchId && batch.outcomes.length === index ? batch : null;
   }
 
@@ -117,7 +117,7 @@ export class Batches {
 
   #finish({ batchId, pageNumbers, outcomes: fragments }: UnfinishedBatch, end: BatchEnd): AppliedBatch {
     if (!this.isReplaying) this.#replica.commit(end.pageCount, end.checksumAfter);
-    this.#unfinished = null;
+    this.#unfinishedBatch = null;
     this.#sequence++;
     this.#checksum = end.checksumAfter;
     this.#verifyChecksum();

@@ -53,11 +53,14 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
   #usesPages = false;
   #record: Uint8Array | null = null;
   /** The encoded state of the last commit. */
-  #committed: Uint8Array | null = null;
+  #committedState: Uint8Array | null = null;
   #durableSequence = 0;
   #isClosed = false;
   damage: PolderError | null = null;
-  /** The id of the batch that was created on this member's shadow, which therefore already has its pages. */
+  /**
+   * The id of the batch that this member created. Its shadow (the private copy on which transactions run) already has
+   * the pages of that batch.
+   */
   ownBatchId = 0;
   /** Whether entries must wait, because the converted database is about to be compared with `legacy`. */
   isPaused = false;
@@ -115,8 +118,8 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
   async load(directory: string): Promise<void> {
     this.#directory = directory;
     await testPublishing(directory);
-    this.#committed = await readState(directory);
-    const stored = this.#committed === null ? null : decodeState(this.#committed);
+    this.#committedState = await readState(directory);
+    const stored = this.#committedState === null ? null : decodeState(this.#committedState);
     const path = join(directory, REPLICA_FILE);
     if (!existsSync(path)) await createEmptyReplica(path);
     const replica = await Replica.open(path, (error) => this.#onDamage(error));
@@ -201,18 +204,18 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
     this.#write(() => {
       if (this.legacy !== null && !this.#usesPages) return this.legacy.commit(record);
       this.replica.publish();
-      this.#committed = encodeState({ ...this.batches.state, record, usesPages: this.#usesPages });
+      this.#committedState = encodeState({ ...this.batches.state, record, usesPages: this.#usesPages });
     });
   }
 
   async sync(): Promise<void> {
-    const committed = this.#committed;
+    const committedState = this.#committedState;
     if (!this.isFirstBatchDurable) await this.legacy?.sync();
-    if (committed === null) return;
-    const { spool, sequence } = decodeState(committed);
+    if (committedState === null) return;
+    const { spool, sequence } = decodeState(committedState);
     await this.replica.sync();
     if (spool !== null) await syncFile(join(this.#directory, spoolName(spool.batchId)));
-    await writeState(this.#directory, committed);
+    await writeState(this.#directory, committedState);
     this.#durableSequence = sequence;
     const isNeeded = (name: string): boolean =>
       [spool, this.#committedSpool, this.batches.state.spool].some(
@@ -222,7 +225,7 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
   }
 
   get #committedSpool(): Batches['state']['spool'] {
-    return this.#committed === null ? null : decodeState(this.#committed).spool;
+    return this.#committedState === null ? null : decodeState(this.#committedState).spool;
   }
 
   view(): null {
@@ -238,7 +241,7 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
     try {
       if (spool !== null) spoolFile = openSync(join(this.#directory, spoolName(spool.batchId)), 'r');
       legacy?.retain();
-      yield makePiece(PIECE.state, defined(this.#committed ?? undefined, 'a copy follows a commit'));
+      yield makePiece(PIECE.state, defined(this.#committedState ?? undefined, 'a copy follows a commit'));
       for (const slice of snapshot.slices()) yield makePiece(PIECE.replica, slice);
       for (let at = 0; spoolFile !== null && at < (spool?.bytes ?? 0); at += SPOOL_PIECE_BYTES) {
         const length = Math.min(SPOOL_PIECE_BYTES, (spool?.bytes ?? 0) - at);

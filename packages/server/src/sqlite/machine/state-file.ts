@@ -11,7 +11,7 @@ const FORMAT = 1;
 const CHECKSUM_BYTES = 4;
 
 export interface StoredState {
-  /** The driver's record, as passed to `DiskStateMachine.commit`. */
+  /** The opaque record that was passed to `DiskStateMachine.commit`, which includes the applied log position. */
   readonly record: Uint8Array;
   /**
    * Whether the log has reached its first page-based command. Until then, the legacy database holds the newest record.

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { describe, expect, it } from 'vitest';
-import { numbersCte, queryColumn, SqliteCluster, startAlone } from '../cluster.test-support.ts';
+import { numbersCte, queryColumn, SqliteCluster, startSingleMember } from '../cluster.test-support.ts';
 import { type Migration, type MigrationProgress, restoreSqlite } from '../index.ts';
 
 const TABLES = "select name from sqlite_schema where type = 'table' and name not like 'polder%' order by name";
@@ -34,13 +34,13 @@ it('named migrations run once and in order, although all members migrate concurr
 });
 
 it('an unnamed migration is recognized with either line ending', async () => {
-  const db = await startAlone();
+  const db = await startSingleMember();
   for (const text of ['create table one (a);\r\nselect 1', 'create table one (a);\nselect 1']) await db.migrate(text);
   expect(await queryColumn(db, TABLES)).toEqual(['one']);
 });
 
 it('the migrations up to the baseline are recorded without being run', async () => {
-  const db = await startAlone();
+  const db = await startSingleMember();
   const migrations = ['a', 'b', 'c'].map((name) => ({ name, sql: `create table ${name} (id)` }));
   await expect(db.migrate(migrations, { baseline: 'x' })).rejects.toMatchObject({ code: 'InvalidOptions' });
   await db.migrate(migrations, { baseline: 'b' });
@@ -53,7 +53,7 @@ describe('foreign keys', () => {
     `create table rebuilt (${columns}); insert into rebuilt select * from ${table}; drop table ${table}; alter table rebuilt rename to ${table};`;
 
   it('rebuilding a table deletes no child rows, regardless of the migration’s pragmas', async () => {
-    const db = await startAlone();
+    const db = await startSingleMember();
     await db.migrate(FAMILY);
     await db.migrate(`PRAGMA foreign_keys=ON; BEGIN; ${rebuild('parents', 'id integer primary key not null')} COMMIT;`);
     expect(await queryColumn(db, 'select parent from children')).toEqual([1]);
@@ -65,7 +65,7 @@ describe('foreign keys', () => {
       `pragma foreign_keys = off; ${FAMILY}; delete from children; insert into children (rowid, parent) values (5, 7), (6, 1)`,
     );
     await restoreSqlite({ file, dataDirectory });
-    const db = await startAlone(dataDirectory);
+    const db = await startSingleMember(dataDirectory);
     await db.migrate(rebuild('children', 'parent integer references parents'));
     await expect(db.migrate('update children set parent = 8 where parent = 7')).rejects.toMatchObject({
       code: 'MigrationFailed',
@@ -83,7 +83,7 @@ it.each([
   ["attach 'other.db' as other", 'MigrationRefused', /ATTACH/],
   ['create table one (id); pragma wal_checkpoint', 'MigrationRefused', /wal_checkpoint/],
 ])('a migration that fails changes nothing: %s', async (sql, code, message) => {
-  const db = await startAlone();
+  const db = await startSingleMember();
   await expect(db.migrate(sql)).rejects.toMatchObject({
     code,
     outcome: 'notApplied',
@@ -128,7 +128,7 @@ it('a migration is cancelled by its timeout or when its member closes, and relea
 });
 
 it('VACUUM shrinks the file', async () => {
-  const db = await startAlone();
+  const db = await startSingleMember();
   await db.migrate(
     'create table blobs (bytes); insert into blobs values (zeroblob(3e6)), (1); delete from blobs where rowid = 1',
   );

@@ -82,8 +82,8 @@ function planNamed(source: Migration): PlannedMigration {
 }
 
 /**
- * Plans a migration that is identified by its SQL. Version 0 recorded the digest of the exact string, so the digests
- * for both kinds of line ending are aliases.
+ * Plans a migration that is identified by its SQL. The legacy format recorded the digest of the exact string, so the
+ * digests for both kinds of line ending are aliases.
  */
 function planUnnamed(sql: string): PlannedMigration {
   const normalized = normalizeLineEndings(sql);

@@ -56,7 +56,7 @@ export class MigrationSession {
 
   /**
    * Throws if a transaction is still open, or if there is a foreign key violation that the database at `originalPath`
-   * did not already have.
+   * did not already have. The messages are fragments: the caller prefixes them with "The migration NAME failed".
    */
   check(originalPath: string): void {
     if (isInTransaction(this.#database)) {
@@ -67,12 +67,12 @@ export class MigrationSession {
     const violations = findViolations(this.#database);
     if (violations.length === 0) return;
     const original = openDatabase(originalPath, { readOnly: true });
-    const tolerated = new Map<string, number>();
-    for (const { key } of findViolations(original)) tolerated.set(key, (tolerated.get(key) ?? 0) + 1);
+    const existingViolations = new Map<string, number>();
+    for (const { key } of findViolations(original)) existingViolations.set(key, (existingViolations.get(key) ?? 0) + 1);
     original.close();
     for (const { table, parent, key } of violations) {
-      const count = tolerated.get(key) ?? 0;
-      tolerated.set(key, count - 1);
+      const count = existingViolations.get(key) ?? 0;
+      existingViolations.set(key, count - 1);
       if (count > 0) continue;
       const what = `FOREIGN KEY constraint failed: a row of ${table} has no parent in ${parent}`;
       const message = `${what} (foreign keys are off in migrations, so nothing cascades)`;

@@ -42,7 +42,7 @@ const { mapResultRow } = drizzleUtils as unknown as {
   mapResultRow: (fields: SelectedFieldsOrdered, row: unknown[], joins: NullableJoins) => unknown;
 };
 
-const NAMED_FORM = `  const rename = orm.namedTransaction('rename', async (tx, id, name) => { await tx.update(users)... });
+const NAMED_TRANSACTION_EXAMPLE = `  const rename = orm.namedTransaction('rename', async (tx, id, name) => { await tx.update(users)... });
   await rename(1, 'Ann');
 For a fixed list of statements, orm.batch([...]) is atomic too.`;
 
@@ -77,7 +77,7 @@ export class Session<Tables extends Schema> extends SQLiteSession<
    * Rejects interactive transactions. Only the top-level instance calls this; a `DrizzleTransaction` uses savepoints.
    */
   transaction(): Promise<never> {
-    return Promise.reject(interactiveTransactionError(NAMED_FORM));
+    return Promise.reject(interactiveTransactionError(NAMED_TRANSACTION_EXAMPLE));
   }
 
   // Drizzle calls the four `extractRaw…` methods for raw SQL in a batch.

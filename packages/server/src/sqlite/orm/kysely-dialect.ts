@@ -26,7 +26,7 @@ import {
   rowObjects,
 } from './executor.ts';
 
-const NAMED_FORM = `  const rename = orm.namedTransaction('rename', async (tx, id, name) => { await tx.updateTable('users')... });
+const NAMED_TRANSACTION_EXAMPLE = `  const rename = orm.namedTransaction('rename', async (tx, id, name) => { await tx.updateTable('users')... });
   await rename(1, 'Ann');`;
 
 /** The dialect inside a named transaction or a migration: one connection, on which Kysely's transactions are savepoints. */
@@ -131,7 +131,7 @@ class NestedDriver implements Driver {
 
 class ClusterDriver extends NestedDriver {
   override beginTransaction(): Promise<void> {
-    return Promise.reject(interactiveTransactionError(NAMED_FORM));
+    return Promise.reject(interactiveTransactionError(NAMED_TRANSACTION_EXAMPLE));
   }
 }
 

@@ -26,7 +26,7 @@ export interface KyselyMigrateOptions extends MigrateOptions {
 }
 
 const OPTIONS = fields<KyselyOptions>({ plugins: ANYTHING, log: ANYTHING, readBigInts: FLAG, timeoutMs: MILLISECONDS });
-/** The key of a method that only this module uses. */
+/** The key of an internal method that creates a Kysely instance for a transaction or migration. */
 const CONNECT = Symbol('connect');
 
 /** A Kysely instance whose writes are replicated. Created by `kysely`. */

@@ -7,17 +7,17 @@ import { type ReplicatedSqlite, replicatedSqlite, restoreSqlite } from '../index
 
 const MEMBERS = ['a', 'b', 'c'].map((name, index) => ({ name, id: index + 1 }));
 
-export type Three<Each> = [Each, Each, Each];
+export type Triple<Each> = [Each, Each, Each];
 
 /** Starts three members, empty or restored from `file`, and returns the result of `connect` for each. */
-export async function startMembers<Each>(connect: (db: ReplicatedSqlite) => Each, file?: string): Promise<Three<Each>> {
+export async function startMembers<Each>(connect: (db: ReplicatedSqlite) => Each, file?: string): Promise<Triple<Each>> {
   const [directory, network] = [temporaryDirectory(), new LocalNetwork()];
   const starting = MEMBERS.map(async ({ name }) => {
     const dataDirectory = join(directory, name);
     if (file !== undefined) await restoreSqlite({ file, dataDirectory, name });
     return track(replicatedSqlite({ name, members: MEMBERS, network, dataDirectory }));
   });
-  return (await Promise.all(starting)).map(connect) as Three<Each>;
+  return (await Promise.all(starting)).map(connect) as Triple<Each>;
 }
 
 /** Returns the result of a query, or the fields by which programs tell SQLite's errors apart. */

@@ -6,51 +6,51 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { beginNested, commitNested, type Executor, rollBackNested } from './executor.ts';
 
 /** The transaction itself, or a savepoint in it. */
-class Level {
-  readonly parent: Level | null;
+class NestingLevel {
+  readonly parent: NestingLevel | null;
   isOpen = true;
-  #pending = 0;
-  #last: Promise<unknown> = Promise.resolve();
+  #pendingCount = 0;
+  #queueTail: Promise<unknown> = Promise.resolve();
 
-  constructor(parent: Level | null) {
+  constructor(parent: NestingLevel | null) {
     this.parent = parent;
   }
 
   /** Statements do not wait for each other, so that code written for synchronous drivers keeps working. */
   runStatement<Value>(statement: () => Promise<Value>): Promise<Value> {
-    return this.#pending === 0 ? statement() : this.enqueue(statement);
+    return this.#pendingCount === 0 ? statement() : this.enqueue(statement);
   }
 
   /** Runs `work` after all earlier work, or immediately if the queue is empty. */
   enqueue<Value>(work: () => Promise<Value>): Promise<Value> {
-    const result = this.#pending++ === 0 ? work() : this.#last.then(work);
-    const onSettled = (): number => this.#pending--;
-    this.#last = result.then(onSettled, onSettled);
+    const result = this.#pendingCount++ === 0 ? work() : this.#queueTail.then(work);
+    const onSettled = (): number => this.#pendingCount--;
+    this.#queueTail = result.then(onSettled, onSettled);
     return result;
   }
 }
 
 /** Shared by all transactions, because each AsyncLocalStorage instance slows down every promise of the process. */
-const currentSavepoint = new AsyncLocalStorage<{ readonly owner: Savepoints; readonly level: Level }>();
+const currentSavepoint = new AsyncLocalStorage<{ readonly owner: Savepoints; readonly level: NestingLevel }>();
 
 export class Savepoints {
   readonly #execute: Executor;
-  readonly #root = new Level(null);
+  readonly #root = new NestingLevel(null);
 
   constructor(execute: Executor) {
     this.#execute = execute;
   }
 
-  readonly execute: Executor = (...statement) => this.#callersLevel().runStatement(() => this.#execute(...statement));
+  readonly execute: Executor = (...statement) => this.#currentLevel().runStatement(() => this.#execute(...statement));
 
   /** Runs `nested` in a savepoint. If it throws, only its own changes are undone. */
   run<Result>(nested: () => Promise<Result>): Promise<Result> {
-    const level = new Level(this.#callersLevel());
+    const level = new NestingLevel(this.#currentLevel());
     const finish = (end: typeof commitNested): Promise<void> => {
       level.isOpen = false;
       return level.enqueue(() => end(this.#execute));
     };
-    return this.#callersLevel().enqueue(async () => {
+    return this.#currentLevel().enqueue(async () => {
       await beginNested(this.#execute);
       try {
         // Await inside the async context, so that a lazily executed query also starts in that context.
@@ -64,7 +64,7 @@ export class Savepoints {
     });
   }
 
-  #callersLevel(): Level {
+  #currentLevel(): NestingLevel {
     const context = currentSavepoint.getStore();
     let level = context?.owner === this ? context.level : null;
     while (level?.isOpen === false) level = level.parent;

@@ -32,7 +32,7 @@ export class PublishedFile {
   #header: IndexHeader;
   /** The end of the WAL, including uncommitted frames. */
   #tail: WalTail;
-  #uncommitted: number[] = [];
+  #uncommittedPages: number[] = [];
   /** The newest committed frame of each page that is in the WAL. */
   #frames = new Map<number, number>();
   #hasLock = true;
@@ -79,7 +79,7 @@ export class PublishedFile {
   }
 
   get hasUncommittedFrames(): boolean {
-    return this.#uncommitted.length > 0;
+    return this.#uncommittedPages.length > 0;
   }
 
   /** Reads committed pages. */
@@ -114,22 +114,22 @@ export class PublishedFile {
     this.#writeFrames(pages, pageCount);
     const header = { ...this.#tail, pageCount, commitCount: (this.#header.commitCount + 1) >>> 0 };
     try {
-      this.#index.append(this.#uncommitted, header, this.pageSize);
+      this.#index.append(this.#uncommittedPages, header, this.pageSize);
     } catch (error) {
       this.#indexFailure = error as Error;
       throw error;
     }
-    for (const [at, pageNumber] of this.#uncommitted.entries()) {
+    for (const [at, pageNumber] of this.#uncommittedPages.entries()) {
       this.#frames.set(pageNumber, this.#header.frameCount + at + 1);
     }
     this.#header = header;
-    this.#uncommitted = [];
+    this.#uncommittedPages = [];
   }
 
   /** Discards the uncommitted frames, which later frames overwrite. */
   rollback(): void {
     this.#tail = this.#header;
-    this.#uncommitted = [];
+    this.#uncommittedPages = [];
   }
 
   #writeFrames(pages: readonly NumberedPage[], pageCount: number): void {
@@ -138,7 +138,7 @@ export class PublishedFile {
     const { bytes, tail } = encodeFrames(pages, pageCount, this.#tail);
     writeAt(this.#files.wal, bytes, frameOffset(this.#tail.frameCount + 1, this.pageSize));
     this.#tail = tail;
-    for (const [pageNumber] of pages) this.#uncommitted.push(pageNumber);
+    for (const [pageNumber] of pages) this.#uncommittedPages.push(pageNumber);
   }
 
   #writeWalHeader(): void {

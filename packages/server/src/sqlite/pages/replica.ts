@@ -30,9 +30,9 @@ export class Replica {
   readonly checksums = new PageChecksums();
   readonly #file: PublishedFile;
   readonly #onDamage: (error: PolderError) => void;
-  readonly #unpublished = new Map<number, Uint8Array>();
+  readonly #unpublishedPages = new Map<number, Uint8Array>();
   #hasUnpublishedCommit = false;
-  readonly #staged = new Map<number, Uint8Array>();
+  readonly #stagedPages = new Map<number, Uint8Array>();
   /** Checksums of all staged pages, including spilled ones. */
   readonly #stagedChecksums = new Map<number, number>();
   #openSnapshots = 0;
@@ -83,7 +83,7 @@ export class Replica {
   /** Returns a committed page, or zeros beyond the end. The caller must not change it. Throws `CorruptStore`. */
   readPage(pageNumber: number): Uint8Array {
     if (pageNumber > this.pageCount) return new Uint8Array(this.pageSize);
-    return this.#unpublished.get(pageNumber) ?? this.#readVerified(this.#file.read, this.checksums, pageNumber, 1);
+    return this.#unpublishedPages.get(pageNumber) ?? this.#readVerified(this.#file.read, this.checksums, pageNumber, 1);
   }
 
   /** Publishes pending commits, and returns the slice of pages that starts at `first`. Throws `CorruptStore`. */
@@ -131,7 +131,7 @@ export class Replica {
   /** Adds a page to the next commit. Each page may be staged only once per commit. */
   stage(pageNumber: number, page: Uint8Array): void {
     this.#stagedChecksums.set(pageNumber, checksumPage(pageNumber, page));
-    if (pageNumber !== lockPageNumber(this.pageSize)) this.#staged.set(pageNumber, page);
+    if (pageNumber !== lockPageNumber(this.pageSize)) this.#stagedPages.set(pageNumber, page);
   }
 
   /**
@@ -139,11 +139,11 @@ export class Replica {
    * commit frame.
    */
   spill(): void {
-    const pages = [...this.#staged].slice(1);
+    const pages = [...this.#stagedPages].slice(1);
     if (pages.length === 0) return;
     this.publish();
     this.#file.append(pages);
-    for (const [pageNumber] of pages) this.#staged.delete(pageNumber);
+    for (const [pageNumber] of pages) this.#stagedPages.delete(pageNumber);
   }
 
   /**
@@ -156,16 +156,16 @@ export class Replica {
     }
     if (this.#stagedChecksums.size === 0) return;
     this.checksums.update(this.#stagedChecksums, pageCount);
-    for (const [pageNumber, page] of this.#staged) this.#unpublished.set(pageNumber, page);
-    this.#staged.clear();
+    for (const [pageNumber, page] of this.#stagedPages) this.#unpublishedPages.set(pageNumber, page);
+    this.#stagedPages.clear();
     this.#stagedChecksums.clear();
     this.#hasUnpublishedCommit = true;
-    if (this.#file.hasUncommittedFrames || this.#unpublished.size * this.pageSize > MAX_UNPUBLISHED_BYTES)
+    if (this.#file.hasUncommittedFrames || this.#unpublishedPages.size * this.pageSize > MAX_UNPUBLISHED_BYTES)
       this.publish();
   }
 
   rollback(): void {
-    this.#staged.clear();
+    this.#stagedPages.clear();
     this.#stagedChecksums.clear();
     this.#file.rollback();
   }
@@ -174,10 +174,10 @@ export class Replica {
   publish(): void {
     if (!this.#hasUnpublishedCommit) return;
     this.#file.commit(
-      [...this.#unpublished].filter(([pageNumber]) => pageNumber <= this.pageCount),
+      [...this.#unpublishedPages].filter(([pageNumber]) => pageNumber <= this.pageCount),
       this.pageCount,
     );
-    this.#unpublished.clear();
+    this.#unpublishedPages.clear();
     this.#hasUnpublishedCommit = false;
   }
 

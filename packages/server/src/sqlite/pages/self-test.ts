@@ -1,6 +1,6 @@
 /**
- * Checks that this system's SQLite sees the pages that Polder publishes, which requires file writes and memory maps to
- * be coherent.
+ * Checks that this system's SQLite sees the pages that Polder writes directly into the WAL ("publishes"). That requires
+ * file writes and memory maps to be coherent.
  */
 import { mkdir, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -1,4 +1,7 @@
-/** Follows the commits that SQLite appends to the shadow's WAL. */
+/**
+ * Follows the commits that SQLite appends to the WAL of the shadow, the private copy of the database on which
+ * transactions run.
+ */
 import { closeSync, openSync } from 'node:fs';
 import { readAt } from './file-io.ts';
 import {

@@ -31,10 +31,10 @@ export class Shadow {
   readonly #replica: Replica;
   readonly #file: number;
   /** Pages that must be copied from the replica before SQLite uses the file again. */
-  readonly #stale = new Set<number>();
+  readonly #stalePages = new Set<number>();
   #connection: { readonly database: DatabaseSync; readonly wal: ShadowWal } | null = null;
   /** Pages that the connection has committed since `acceptChanges`. */
-  readonly #changed = new Set<number>();
+  readonly #changedPages = new Set<number>();
   #isLent = false;
   /** False if pages that are not marked as stale may differ from the replica. */
   #isVerified = false;
@@ -66,7 +66,7 @@ export class Shadow {
 
   /** Marks pages for copying from the replica. Called for the pages of a batch that was not created on this shadow. */
   markStale(pageNumbers: Iterable<number>): void {
-    for (const pageNumber of pageNumbers) this.#stale.add(pageNumber);
+    for (const pageNumber of pageNumbers) this.#stalePages.add(pageNumber);
   }
 
   /** Makes the next `catchUp` compare all pages. */
@@ -81,7 +81,7 @@ export class Shadow {
   scrub(pages: readonly NumberedPage[]): number {
     if (this.#isLent) return 0;
     const isExpected = (pageNumber: number): boolean =>
-      this.#stale.has(pageNumber) || this.#connection?.wal.frames.has(pageNumber) === true;
+      this.#stalePages.has(pageNumber) || this.#connection?.wal.frames.has(pageNumber) === true;
     const damaged = this.#findDifferences(pages).filter((pageNumber) => !isExpected(pageNumber));
     this.markStale(damaged);
     return this.#isVerified ? damaged.length : 0;
@@ -98,7 +98,7 @@ export class Shadow {
   /** Whether `connect` or `lend` may be called without `catchUp`. */
   get isCurrent(): boolean {
     this.#detectForeignWrites();
-    return this.#isVerified && this.#stale.size === 0;
+    return this.#isVerified && this.#stalePages.size === 0;
   }
 
   /**
@@ -122,23 +122,23 @@ export class Shadow {
 
   /** Whether `catchUp` has so much to do that it should run now rather than before the next write. */
   get isFarBehind(): boolean {
-    return !this.#isVerified || this.#stale.size > this.#replica.slicePages;
+    return !this.#isVerified || this.#stalePages.size > this.#replica.slicePages;
   }
 
   /** Disconnects, and makes the file equal to the replica. Returns the number of pages that differed unexpectedly. */
   async catchUp(): Promise<number> {
     this.disconnect();
     this.#detectForeignWrites();
-    let differing = 0;
+    let differingPages = 0;
     for (let first = 1; !this.#isVerified && first <= this.#replica.pageCount; first += this.#replica.slicePages) {
       const found = this.#findDifferences(this.#replica.readSlice(first));
-      differing += found.filter((pageNumber) => !this.#stale.has(pageNumber)).length;
+      differingPages += found.filter((pageNumber) => !this.#stalePages.has(pageNumber)).length;
       this.markStale(found);
       await yieldToEventLoop();
     }
     this.#isVerified = true;
     while (!this.#write(() => this.#copyStalePages())) await yieldToEventLoop();
-    return differing;
+    return differingPages;
   }
 
   #write<Value>(work: () => Value): Value {
@@ -155,10 +155,10 @@ export class Shadow {
     this.#assertOpen();
     const { pageSize, pageCount, slicePages } = this.#replica;
     let copied = 0;
-    for (const pageNumber of this.#stale) {
+    for (const pageNumber of this.#stalePages) {
       if (copied++ === 4 * slicePages) return false;
       if (pageNumber <= pageCount) writeAt(this.#file, this.#replica.readPage(pageNumber), (pageNumber - 1) * pageSize);
-      this.#stale.delete(pageNumber);
+      this.#stalePages.delete(pageNumber);
     }
     ftruncateSync(this.#file, pageCount * pageSize);
     return true;
@@ -189,7 +189,7 @@ export class Shadow {
     if (wal === undefined) throw new PolderError('Stopped', `${this.path} was closed during a transaction.`);
     const damaged: number[] = [];
     wal.follow((pageNumber) => {
-      this.#changed.add(pageNumber);
+      this.#changedPages.add(pageNumber);
       if (!wal.frames.has(pageNumber) && !this.#isIntact(pageNumber)) damaged.push(pageNumber);
     });
     if (damaged.length > 0) {
@@ -201,7 +201,7 @@ export class Shadow {
     const { pageSize } = this.#replica;
     // SQLite does not write pages that one transaction has allocated and freed again.
     const read = (pageNumber: number): Uint8Array => wal.readPage(pageNumber) ?? new Uint8Array(pageSize);
-    return this.#withNewPages([...this.#changed], wal.pageCount, read);
+    return this.#withNewPages([...this.#changedPages], wal.pageCount, read);
   }
 
   #isIntact(pageNumber: number): boolean {
@@ -218,7 +218,7 @@ export class Shadow {
 
   /** Called once the replica has the connection's changes, too. */
   acceptChanges(): void {
-    this.#changed.clear();
+    this.#changedPages.clear();
     if (this.#connection === null) return;
     const { database, wal } = this.#connection;
     if (wal.bytes < CHECKPOINT_WAL_BYTES && !wal.hasDeadFrames) return;
@@ -231,7 +231,7 @@ export class Shadow {
     const connection = this.#connection;
     if (connection === null) return;
     this.#connection = null;
-    this.#changed.clear();
+    this.#changedPages.clear();
     const { database, wal } = connection;
     try {
       wal.follow(() => undefined);
@@ -243,10 +243,10 @@ export class Shadow {
     }
     // The checkpoint on close truncates the file if the discarded changes shrank the database.
     for (let pageNumber = wal.pageCount + 1; pageNumber <= this.#replica.pageCount; pageNumber++)
-      this.#stale.add(pageNumber);
+      this.#stalePages.add(pageNumber);
   }
 
-  /** Verifies the whole file, and hands it over to another process (the borrower) until `takeBack`. */
+  /** Verifies the whole file, and hands it over to a child process (the borrower) until `takeBack`. */
   async lend(): Promise<void> {
     this.distrust();
     await this.catchUp();

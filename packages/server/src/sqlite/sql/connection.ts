@@ -83,7 +83,7 @@ export class Scope {
   }
 
   #prepare(text: string, options: PrepareOptions): Statement<unknown> {
-    const statement = this.#guard(() => {
+    const statement = this.#runInScope(() => {
       try {
         return this.#connection.prepare(text, options, (kind) => this.kinds.add(kind));
       } catch (error) {
@@ -92,12 +92,12 @@ export class Scope {
       }
     });
     return {
-      get: (...values) => this.#guard(() => statement.get(...(values as []))),
-      all: (...values) => this.#guard(() => statement.all(...(values as []))),
-      run: (...values) => this.#guard(() => statement.run(...(values as []))),
-      columns: () => this.#guard(() => requireColumnSupport(statement).columns()),
+      get: (...values) => this.#runInScope(() => statement.get(...(values as []))),
+      all: (...values) => this.#runInScope(() => statement.all(...(values as []))),
+      run: (...values) => this.#runInScope(() => statement.run(...(values as []))),
+      columns: () => this.#runInScope(() => requireColumnSupport(statement).columns()),
       // Compile a separate statement, because another use of the cached one would reset the iterator.
-      iterate: (...values) => this.#guard(() => this.#iterate(this.#connection.compile(text, options), values as [])),
+      iterate: (...values) => this.#runInScope(() => this.#iterate(this.#connection.compile(text, options), values as [])),
     };
   }
 
@@ -109,14 +109,14 @@ export class Scope {
       return { done: true, value: undefined };
     };
     const next = (): IteratorResult<unknown> => {
-      const result = this.#guard(() => (this.#iterators.has(rows) ? rows.next() : close()));
+      const result = this.#runInScope(() => (this.#iterators.has(rows) ? rows.next() : close()));
       return result.done === true ? close() : result;
     };
     // This prototype has the iterator helpers, such as `toArray`.
     return Object.assign(Object.create(ITERATOR_PROTOTYPE) as Iterable<unknown>, { next, return: close });
   }
 
-  #guard<Value>(use: () => Value): Value {
+  #runInScope<Value>(use: () => Value): Value {
     if (this.#hasEnded) throw lateStatementError(this.#connection.context);
     // After a rollback, further statements would run in autocommit mode.
     if (this.rollbackError !== null) throw this.rollbackError;

@@ -16,7 +16,10 @@ export function openDatabase(path: string, options: DatabaseSyncOptions = {}): D
   return new (process.getBuiltinModule('node:sqlite').DatabaseSync)(path, { defensive: false, ...options });
 }
 
-/** Opens a file that no other connection uses, and that need not survive a crash. */
+/**
+ * Opens a shadow: a private working copy of the database, which no other connection uses and which need not survive a
+ * crash.
+ */
 export function openShadowDatabase(path: string, options: DatabaseSyncOptions = {}): DatabaseSync {
   const database = openDatabase(path, options);
   try {

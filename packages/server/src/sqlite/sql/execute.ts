@@ -16,13 +16,13 @@ export function executeStatement(
     throw Object.assign(new Error(message), { code: 'StatementRefused' });
   }
   const statement = sql.prepare(text, { readBigInts, returnArrays: true });
-  const narrow = (value: unknown): number | bigint =>
+  const toInteger = (value: unknown): number | bigint =>
     readBigInts || !Number.isSafeInteger(Number(value)) ? BigInt(value as bigint) : Number(value);
   // Without the empty object, an object as the first value would be read as named parameters, and shift the others.
   const rows = statement.all({}, ...values);
   const columns = statement.columns().map(({ name }) => name);
-  if (isSelect(text)) return { columns, rows, changes: narrow(0), lastInsertRowid: narrow(0) };
+  if (isSelect(text)) return { columns, rows, changes: toInteger(0), lastInsertRowid: toInteger(0) };
   const [changes, lastInsertRowid] =
     sql.prepare('select changes(), last_insert_rowid()', { readBigInts: true, returnArrays: true }).get() ?? [];
-  return { columns, rows, changes: narrow(changes), lastInsertRowid: narrow(lastInsertRowid) };
+  return { columns, rows, changes: toInteger(changes), lastInsertRowid: toInteger(lastInsertRowid) };
 }

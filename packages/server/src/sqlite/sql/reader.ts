@@ -1,4 +1,4 @@
-/** Runs reads in this process, on the published pages. */
+/** Runs reads in this process. They see the replicated pages that the member has written to its database file. */
 import type { DatabaseSync, StatementSync } from 'node:sqlite';
 import { Connection, ITERATOR_PROTOTYPE, Scope } from './connection.ts';
 import { openDatabase } from './database.ts';

@@ -67,7 +67,10 @@ export const JOBS = {
       return [];
     }),
 
-  /** Replaces the shadow's contents with those of a legacy database. VACUUM INTO keeps all rowids. */
+  /**
+   * Replaces the contents of the shadow (the member's private working copy) with those of a legacy database. VACUUM
+   * INTO keeps all rowids.
+   */
   convert({ oldPath, shadowPath }: { oldPath: string; shadowPath: string }): void {
     withDatabase(oldPath, true, (database) => {
       database.exec(`pragma page_size = ${DEFAULT_PAGE_SIZE}`);

@@ -21,7 +21,7 @@ const FIXTURE = fileURLToPath(new URL('faults.fixture.ts', import.meta.url));
 const FAULTS = Number(process.env['POLDER_FAULTS'] ?? 12);
 const SEED = Number(process.env['POLDER_SEED'] ?? 1);
 /** The faults rotate, so that even a short run covers all of them. */
-const PLAN = [
+const FAULT_CYCLE = [
   { type: 'kill', members: 1 },
   { type: 'pause', members: 1 },
   { type: 'powerLoss', members: 1 },
@@ -29,7 +29,9 @@ const PLAN = [
   { type: 'pause', members: 1 },
   { type: 'powerLoss', members: 2 },
 ] as const;
-/** Minimum volume of data to write: twice the size at which a member checkpoints its WAL. */
+/**
+ * Minimum total size of the blobs that are attached to transfers: twice the size at which a member checkpoints its WAL.
+ */
 const MIN_ATTACHED_BYTES = 32 * 1024 * 1024;
 
 const REPORT_FAULTS = 20;
@@ -97,19 +99,19 @@ class MemberProcess {
 class Member {
   readonly options: SqliteOptions;
   process: MemberProcess;
-  #spare: MemberProcess;
+  #spareProcess: MemberProcess;
 
   constructor(options: SqliteOptions) {
     this.options = options;
     this.process = new MemberProcess(options);
     this.process.child.send('start');
-    this.#spare = new MemberProcess(options);
+    this.#spareProcess = new MemberProcess(options);
   }
 
   restart(): void {
-    this.process = this.#spare;
+    this.process = this.#spareProcess;
     this.process.child.send('start');
-    this.#spare = new MemberProcess(this.options);
+    this.#spareProcess = new MemberProcess(this.options);
   }
 }
 
@@ -139,11 +141,11 @@ it(`no acknowledged transaction is lost or duplicated across ${FAULTS} faults`, 
   await waitForProgress(members, 'after the start');
 
   const random = new SeededRandom(SEED);
-  const damage = new SeededRandom(SEED + 1);
+  const damageRandom = new SeededRandom(SEED + 1);
   const losses = { logBytes: 0, walBytes: 0 };
   let faults = 0;
   for (; faults < FAULTS || attachedBytes < MIN_ATTACHED_BYTES; faults++) {
-    const { type, members: count } = PLAN[faults % PLAN.length] ?? PLAN[0];
+    const { type, members: count } = FAULT_CYCLE[faults % FAULT_CYCLE.length] ?? FAULT_CYCLE[0];
     if (faults > 0 && faults % REPORT_FAULTS === 0) console.info(`${faults} faults, ${acknowledged.size} transactions`);
     const first = random.below(3);
     const victims = [...members, ...members].slice(first, first + count);
@@ -155,7 +157,7 @@ it(`no acknowledged transaction is lost or duplicated across ${FAULTS} faults`, 
       for (const { process } of victims) process.child.kill('SIGCONT');
     } else {
       await Promise.all(victims.map(({ process }) => process.kill()));
-      if (type === 'powerLoss') for (const { options } of victims) losePower(options.dataDirectory, damage, losses);
+      if (type === 'powerLoss') for (const { options } of victims) losePower(options.dataDirectory, damageRandom, losses);
       if (count === 1) await sleep(random.below(300));
       for (const victim of victims) victim.restart();
     }

@@ -22,7 +22,7 @@ export const CALL_TIMEOUT_MS = 30_000;
 const RETRY_MS = 1_000;
 const BOOT_RETRY_MS = 100;
 const MAX_ARGS_BYTES = 1024 * 1024;
-const MAX_WAITING_BYTES = 64 * 1024 * 1024;
+const MAX_PENDING_BYTES = 64 * 1024 * 1024;
 
 export interface PendingTransactionsOptions {
   readonly member: number;
@@ -47,12 +47,12 @@ interface PendingCall {
 export class PendingTransactions {
   readonly #options: PendingTransactionsOptions;
   /** The pending calls by ascending sequence number. */
-  readonly #waiting = new Map<number, PendingCall>();
+  readonly #pendingCalls = new Map<number, PendingCall>();
   /** This incarnation's number, or 0 until it is known. */
   #incarnation = 0;
-  #isBooting = false;
+  #isAcquiringIncarnation = false;
   #lastSequence = 0;
-  #waitingBytes = 0;
+  #pendingBytes = 0;
   #timer: NodeJS.Timeout | null = null;
   #hasEnded = false;
 
@@ -69,41 +69,41 @@ export class PendingTransactions {
     if (this.#hasEnded) throw stoppingError();
     if (signal?.aborted === true) throw abortError(signal, false);
     const args = encodeArguments(values);
-    if (this.#waitingBytes + args.length > MAX_WAITING_BYTES) throw rejectionError('Overloaded', null);
+    if (this.#pendingBytes + args.length > MAX_PENDING_BYTES) throw rejectionError('Overloaded', null);
     const { promise, resolve, reject } = Promise.withResolvers<unknown>();
     const timer = setTimeout(() => reject(timeoutError()), timerMs(timeoutMs));
     const onAbort = (): void => reject(abortError(signal as AbortSignal, true));
     signal?.addEventListener('abort', onAbort, { once: true });
     const [sequence, waiting] = [++this.#lastSequence, { definition, args, call: null, resolve, reject }];
-    this.#waiting.set(sequence, waiting);
-    this.#waitingBytes += args.length;
+    this.#pendingCalls.set(sequence, waiting);
+    this.#pendingBytes += args.length;
     try {
       if (this.#incarnation === 0) void this.#acquireIncarnation();
       else this.#send(sequence, waiting);
       this.#timer ??= setInterval(() => this.retry(), RETRY_MS).unref();
       return await promise;
     } finally {
-      this.#waitingBytes -= args.length;
-      this.#waiting.delete(sequence);
+      this.#pendingBytes -= args.length;
+      this.#pendingCalls.delete(sequence);
       clearTimeout(timer);
       signal?.removeEventListener('abort', onAbort);
-      if (this.#waiting.size === 0) this.#stopRetrying();
+      if (this.#pendingCalls.size === 0) this.#stopRetrying();
     }
   }
 
   async #acquireIncarnation(): Promise<void> {
-    if (this.#isBooting) return;
-    this.#isBooting = true;
-    while (this.#incarnation === 0 && this.#waiting.size > 0) {
+    if (this.#isAcquiringIncarnation) return;
+    this.#isAcquiringIncarnation = true;
+    while (this.#incarnation === 0 && this.#pendingCalls.size > 0) {
       this.#incarnation = await this.#options.boot().catch(() => sleep(BOOT_RETRY_MS, 0));
     }
-    this.#isBooting = false;
+    this.#isAcquiringIncarnation = false;
     this.retry();
   }
 
   #send(sequence: number, waiting: PendingCall): void {
     if (waiting.call === null) {
-      const [oldest = sequence] = this.#waiting.keys();
+      const [oldest = sequence] = this.#pendingCalls.keys();
       const id = { member: this.#options.member, boot: this.#incarnation, sequence, acknowledgedThrough: oldest - 1 };
       waiting.call = { id, definition: waiting.definition, args: waiting.args };
     }
@@ -113,7 +113,7 @@ export class PendingTransactions {
   /** Retransmits all pending calls, after a leader change or a timeout. */
   retry(): void {
     if (this.#incarnation === 0) return;
-    for (const [sequence, waiting] of this.#waiting) {
+    for (const [sequence, waiting] of this.#pendingCalls) {
       if (waiting.call === null || !this.#options.contains(waiting.call.id)) this.#send(sequence, waiting);
       else waiting.reject(resultLostError('this member was too far behind'));
     }
@@ -122,7 +122,7 @@ export class PendingTransactions {
   /** Returns the call if this incarnation still waits for it. */
   find({ member, boot, sequence }: CallId): Call | null {
     return member === this.#options.member && boot === this.#incarnation
-      ? (this.#waiting.get(sequence)?.call ?? null)
+      ? (this.#pendingCalls.get(sequence)?.call ?? null)
       : null;
   }
 
@@ -131,7 +131,7 @@ export class PendingTransactions {
    * earlier incarnations.
    */
   settle({ id, threw, value }: Outcome): void {
-    const waiting = this.find(id) === null ? undefined : this.#waiting.get(id.sequence);
+    const waiting = this.find(id) === null ? undefined : this.#pendingCalls.get(id.sequence);
     if (waiting === undefined) return;
     try {
       if (threw) waiting.reject(restoreError(decodeValue(value) as ErrorFields, 'TransactionFailed'));
@@ -144,7 +144,7 @@ export class PendingTransactions {
   end(): void {
     this.#hasEnded = true;
     this.#stopRetrying();
-    for (const { reject } of this.#waiting.values()) reject(stoppedInFlightError(null));
+    for (const { reject } of this.#pendingCalls.values()) reject(stoppedInFlightError(null));
   }
 
   #stopRetrying(): void {

@@ -1,6 +1,7 @@
 /**
- * Executes the pending calls one after another on the shadow, and proposes their combined effect as a batch (group
- * commit). The next calls run once that batch is applied. Usually only the leader has pending calls.
+ * Executes the pending calls one after another on the shadow (this member's private copy of the database), and proposes
+ * their combined effect as a batch (group commit). The next calls run once that batch is applied. Usually only the
+ * leader has pending calls.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ByteReader, ByteWriter, SessionTable } from '@polder/core';
@@ -35,7 +36,7 @@ interface WaitingCall {
 export class BatchExecutor {
   readonly #member: SqliteMember;
   readonly #lock: WriteLock;
-  readonly #waiting = new Map<string, WaitingCall>();
+  readonly #queuedCalls = new Map<string, WaitingCall>();
   readonly #endedTemporaryTables = new Set<string>();
   #runner: TransactionRunner | null = null;
   #isRunning = false;
@@ -50,9 +51,9 @@ export class BatchExecutor {
   /** Queues a call. A retry of a queued call only refreshes it. */
   add(call: Call, run: TransactionFunction): void {
     const [key, receivedMs] = [callKey(call.id), performance.now()];
-    const queued = this.#waiting.get(key);
+    const queued = this.#queuedCalls.get(key);
     if (queued !== undefined) queued.receivedMs = receivedMs;
-    else this.#waiting.set(key, { call, run, receivedMs });
+    else this.#queuedCalls.set(key, { call, run, receivedMs });
     if (this.#isRunning) return;
     this.#isRunning = true;
     // Wait for the next event loop iteration, so that concurrent calls share a batch.
@@ -61,17 +62,17 @@ export class BatchExecutor {
 
   /** Drops all queued calls. Their callers retransmit them. */
   clear(): void {
-    this.#waiting.clear();
+    this.#queuedCalls.clear();
   }
 
   dropAbandonedCalls(nowMs: number): void {
-    for (const [key, { receivedMs }] of this.#waiting)
-      if (nowMs - receivedMs > CALL_EXPIRY_MS) this.#waiting.delete(key);
+    for (const [key, { receivedMs }] of this.#queuedCalls)
+      if (nowMs - receivedMs > CALL_EXPIRY_MS) this.#queuedCalls.delete(key);
   }
 
   async #runAll(): Promise<void> {
     const member = this.#member;
-    while (this.#waiting.size > 0 && !member.closed.aborted) {
+    while (this.#queuedCalls.size > 0 && !member.closed.aborted) {
       const machine = member.writableMachine;
       const isReady = machine !== null && machine.unconverted === null;
       const hasProgressed =
@@ -95,7 +96,7 @@ export class BatchExecutor {
       const batch = await this.#execute(machine);
       if (batch === null) return true;
       const isApplied = await proposeBatch(member, batch, { signal: member.closed });
-      if (isApplied) for (const { id } of batch.outcomes) this.#waiting.delete(callKey(id));
+      if (isApplied) for (const { id } of batch.outcomes) this.#queuedCalls.delete(callKey(id));
       if (isApplied && this.#runner?.isTainted === false) shadow.acceptChanges();
       else shadow.disconnect();
       this.#failures = 0;
@@ -132,14 +133,14 @@ export class BatchExecutor {
     const outcomes = await this.#runCalls(runner, batches.calls);
     const last = outcomes.at(-1);
     if (last === undefined) return null;
-    const unchanged: PageChanges = {
+    const noChanges: PageChanges = {
       pageNumbers: [],
       pageCount: replica.pageCount,
       read: (pageNumber) => replica.readPage(pageNumber),
     };
     const failSingleCall = (outcome: Outcome): Batch => {
       runner.isTainted = true;
-      return { machine, base, changes: unchanged, outcomes: [outcome] };
+      return { machine, base, changes: noChanges, outcomes: [outcome] };
     };
     if (runner.hasStorageError) {
       shadow.distrust();
@@ -152,14 +153,14 @@ export class BatchExecutor {
     return { machine, base, changes: shadow.changes(), outcomes };
   }
 
-  async #runCalls(runner: TransactionRunner, executed: SessionTable): Promise<Outcome[]> {
-    const calls = cloneCalls(executed);
+  async #runCalls(runner: TransactionRunner, dedupTable: SessionTable): Promise<Outcome[]> {
+    const calls = cloneCalls(dedupTable);
     const endMs = performance.now() + BATCH_MS;
     const outcomes: Outcome[] = [];
     let resultBytes = 0;
-    for (const [key, { call, run }] of this.#waiting) {
+    for (const [key, { call, run }] of this.#queuedCalls) {
       if (!calls.admit(call.id)) {
-        this.#waiting.delete(key);
+        this.#queuedCalls.delete(key);
         continue;
       }
       const running = runner.run(call, run);

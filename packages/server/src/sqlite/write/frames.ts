@@ -1,4 +1,7 @@
-/** The messages between a member and its leader. Any of them may be lost, so their senders retransmit them. */
+/**
+ * The messages between a member and its leader: calls of transactions, and requests for the write lock. Any of them may
+ * be lost, so their senders retransmit them.
+ */
 import { ByteReader, ByteWriter, PolderError } from '@polder/core';
 import { type Call, type CallId, readCallId, writeCallId } from './call.ts';
 

@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { describe, expect, it } from 'vitest';
-import { queryColumn, startAlone } from '../cluster.test-support.ts';
+import { queryColumn, startSingleMember } from '../cluster.test-support.ts';
 import type { Sql, Statement } from '../index.ts';
 
 const SCHEMA = `create table notes (id integer primary key, text text unique);
@@ -13,9 +13,9 @@ const add = (sql: Sql, text: string) => sql.prepare('insert into notes (text) va
 const runSql = (text: string) => (sql: Sql) => sql.exec(text);
 
 async function start() {
-  const db = await startAlone();
+  const db = await startSingleMember();
   await db.migrate(SCHEMA);
-  return { db, add: db.transaction('add', add), texts: () => queryColumn(db, 'select text from notes order by id') };
+  return { db, add: db.transaction('add', add), readTexts: () => queryColumn(db, 'select text from notes order by id') };
 }
 
 describe('a transaction that fails changes nothing, and does not affect the rest of its batch', () => {
@@ -63,7 +63,7 @@ describe('a transaction that fails changes nothing, and does not affect the rest
     ],
     ["a change of Polder's tables", runSql('drop table [POLDER_STATE]'), refusalMatching(/tables of Polder/)],
   ])('%s', async (_, run, error) => {
-    const { db, add: addAlone, texts: readTexts } = await start();
+    const { db, add: addAlone, readTexts } = await start();
     const failing = db.transaction('failing', (sql) => {
       add(sql, 'undone');
       return run(sql);
@@ -74,7 +74,7 @@ describe('a transaction that fails changes nothing, and does not affect the rest
   });
 
   it('a transaction whose changes exceed the size limit', async () => {
-    const { db, add: addAlone, texts: readTexts } = await start();
+    const { db, add: addAlone, readTexts } = await start();
     const huge = db.execute('insert into notes values (99, null), (98, zeroblob(14e7))');
     await Promise.all([expect(huge).rejects.toMatchObject({ code: 'TransactionTooLarge' }), addAlone('after')]);
     expect(await readTexts()).toEqual(['after']);
@@ -82,7 +82,7 @@ describe('a transaction that fails changes nothing, and does not affect the rest
 });
 
 it('an asynchronous transaction may wait for its own statements', async () => {
-  const { db, texts: readTexts } = await start();
+  const { db, readTexts } = await start();
   const addTwo = db.transaction('addTwo', async (sql, text: string) => {
     await Promise.resolve(add(sql, `${text}1`));
     await new Promise((resolve) => process.nextTick(resolve));
@@ -93,7 +93,7 @@ it('an asynchronous transaction may wait for its own statements', async () => {
 });
 
 it('a transaction that calls another one fails, and neither has an effect', async () => {
-  const { db, add: addAlone, texts: readTexts } = await start();
+  const { db, add: addAlone, readTexts } = await start();
   const nested = [
     db.transaction('unawaited', (sql) => void [add(sql, 'outer'), addAlone('inner').catch(() => undefined)]),
     db.transaction('swallowed', async (sql) => {
@@ -108,7 +108,7 @@ it('a transaction that calls another one fails, and neither has an effect', asyn
 });
 
 it('a statement throws after its transaction has ended, also inside the next one', async () => {
-  const { db, texts: readTexts } = await start();
+  const { db, readTexts } = await start();
   let leakedStatement: Statement | undefined;
   const keep = db.transaction('keep', (sql) => {
     leakedStatement ??= sql.prepare('insert into notes (text) values (random())');
@@ -182,7 +182,7 @@ it('execute returns columns, rows and counters, and never treats a value as name
 });
 
 it('rejects an argument or result whose state would be lost in serialization, and copies all other data', async () => {
-  const db = await startAlone();
+  const db = await startSingleMember();
   const echo = db.transaction('echo', (_, value: unknown) => value);
   const url = new URL('https://example.com/');
   for (const value of [url, { links: [url] }, new Map([[1, url]]), new URLSearchParams('a=1')]) {
@@ -195,7 +195,7 @@ it('rejects an argument or result whose state would be lost in serialization, an
 });
 
 it('rejects a statement that would turn foreign keys off for later calls', async () => {
-  const db = await startAlone();
+  const db = await startSingleMember();
   for (const text of ['PRAGMA foreign_keys=OFF', "pragma main.foreign_keys('no');", 'pragma foreign_keys = 0']) {
     await expect(db.execute(text)).rejects.toMatchObject({ code: 'StatementRefused' });
   }
@@ -219,18 +219,18 @@ it("rejects a statement that would read the counters of another caller's write",
 it.each(['savepoint s', 'create temporary table t (a)'])(
   'rejects "%s" as a single statement, because its effect would end with the call',
   async (text) => {
-    await expect((await startAlone()).execute(text)).rejects.toMatchObject({ code: 'StatementRefused' });
+    await expect((await startSingleMember()).execute(text)).rejects.toMatchObject({ code: 'StatementRefused' });
   },
 );
 
 it('a query treats only a plain object as named parameters', async () => {
-  const db = await startAlone();
+  const db = await startSingleMember();
   await expect(db.query('select ?, ?', [new Date() as never, 'ann'])).rejects.toThrow(/cannot be bound/);
   expect(await db.query('select :id as id, ? as name', [{ id: 1 } as never, 'ann'])).toEqual([{ id: 1, name: 'ann' }]);
 });
 
 it('reads copy their byte values when they are called', async () => {
-  const [db, bytes] = [await startAlone(), Buffer.from('a')];
+  const [db, bytes] = [await startSingleMember(), Buffer.from('a')];
   const reads = Promise.all([db.execute('select hex(?)', [bytes]), db.query('select hex(?) as hex', [bytes])]);
   bytes.write('b');
   expect(await reads).toMatchObject([{ rows: [['61']] }, [{ hex: '61' }]]);

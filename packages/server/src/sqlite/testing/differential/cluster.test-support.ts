@@ -19,8 +19,8 @@ const TIMING = { electionTimeoutUs: 300_000, heartbeatUs: 50_000, proposalTimeou
 /** With a short log, a member that was offline often needs a snapshot. */
 const SIZES = { snapshotEntries: 200, trailingEntries: 4 };
 /**
- * Appends a call to the journal. It fails once the round is closed, so that a call with an unknown outcome cannot take
- * effect later.
+ * Appends a call to the journal, a table that records the commit order of each round of concurrent calls. It fails once
+ * the round is closed, so that a call with an unknown outcome cannot take effect later.
  */
 const RECORD_CALL = `update ${JOURNAL} set calls = case round when ? then json_insert(calls, '$[#]', cast(? as integer)) end`;
 
@@ -85,7 +85,7 @@ export class Cluster {
   #directory = temporaryDirectory();
   #network = new LocalNetwork();
   /** The member that is stopped or partitioned. There is at most one, so a majority remains. */
-  #faulty: string | null = null;
+  #faultyMember: string | null = null;
 
   constructor() {
     const { promise, reject } = Promise.withResolvers<never>();
@@ -109,7 +109,7 @@ export class Cluster {
 
   /** The members that are running and can reach a majority. */
   get available(): Member[] {
-    return MEMBERS.flatMap(({ name }) => (name === this.#faulty ? [] : (this.#running.get(name) ?? [])));
+    return MEMBERS.flatMap(({ name }) => (name === this.#faultyMember ? [] : (this.#running.get(name) ?? [])));
   }
 
   member(index: number, except: Member | null = null): Member {
@@ -120,7 +120,7 @@ export class Cluster {
   /** Returns the member that a fault will hit. Call `inject` next. */
   async prepare({ type, target }: Fault): Promise<Member> {
     if (type === 'memberStop' || type === 'partition') await this.heal();
-    const leader = await this.#leader();
+    const leader = await this.#waitForLeader();
     return target === 0 ? leader : this.member(target, leader);
   }
 
@@ -129,14 +129,14 @@ export class Cluster {
     if (type === 'snapshot') {
       await Promise.all(this.available.map((member) => member.db.snapshot(CALL_LIMITS)));
     } else if (type === 'leaderTransfer') {
-      const leader = await this.#leader();
+      const leader = await this.#waitForLeader();
       // An election may intervene, which also changes the leader.
       await leader.db.transferLeadership(leader.db === db ? undefined : db.name).catch(() => undefined);
     } else if (type === 'partition') {
-      this.#faulty = db.name;
+      this.#faultyMember = db.name;
       this.#network.cut(db.name);
     } else {
-      this.#faulty = db.name;
+      this.#faultyMember = db.name;
       this.#running.delete(db.name);
       // Disconnect the member first, so that it sends nothing while it closes.
       this.#network.cut(db.name);
@@ -147,7 +147,7 @@ export class Cluster {
   /** Ends the partition, and starts the members that are not running. */
   async heal(): Promise<void> {
     this.#network.heal();
-    this.#faulty = null;
+    this.#faultyMember = null;
     await Promise.all(
       MEMBERS.filter(({ name }) => !this.#running.has(name)).map(({ name }) => this.#startMember(name)),
     );
@@ -163,7 +163,7 @@ export class Cluster {
     });
   }
 
-  #leader(): Promise<Member> {
+  #waitForLeader(): Promise<Member> {
     return waitFor('a leader', () => this.available.find(({ db }) => db.status().role === 'leader') ?? null);
   }
 

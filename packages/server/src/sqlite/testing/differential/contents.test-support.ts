@@ -1,6 +1,6 @@
 /** Reads everything in a database, for comparisons. */
 import type { Sql } from '../../index.ts';
-import { canonical } from './script.test-support.ts';
+import { canonicalize } from './script.test-support.ts';
 import { NOISE_COLUMN } from './special-objects.test-support.ts';
 
 /** The table in which concurrent calls record their order. Only the cluster has it. */
@@ -24,13 +24,13 @@ const TABLES = `select name, type, wr from pragma_table_list
 
 export function readContents(sql: Sql): Contents {
   const all = (text: string) => sql.prepare(text, { readBigInts: true }).all();
-  const logical = [...all(SCHEMA), ...all('select * from pragma_user_version')].map(canonical);
+  const logical = [...all(SCHEMA), ...all('select * from pragma_user_version')].map(canonicalize);
   const physical: string[] = [];
   for (const { name, type, wr } of all(TABLES)) {
     const table = String(name);
     for (const { [NOISE_COLUMN]: noise, ...row } of all(selectAll(table, wr === 0n))) {
-      (type === 'shadow' ? physical : logical).push(`${table} ${canonical(row)}`);
-      if (noise !== undefined) physical.push(`${table} ${canonical(noise)}`);
+      (type === 'shadow' ? physical : logical).push(`${table} ${canonicalize(row)}`);
+      if (noise !== undefined) physical.push(`${table} ${canonicalize(noise)}`);
     }
   }
   const problems = all('select * from pragma_integrity_check').map((row) => row['integrity_check']);

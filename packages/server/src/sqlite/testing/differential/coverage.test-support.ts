@@ -1,6 +1,6 @@
 /** Counts what scenarios have really exercised, so that a generator whose statements all fail cannot pass. */
 import type { Feature } from './choices.test-support.ts';
-import type { Expected } from './plain-sqlite.test-support.ts';
+import type { ExpectedOutcome } from './plain-sqlite.test-support.ts';
 import type { Call } from './scenario.test-support.ts';
 import type { Failure } from './script.test-support.ts';
 
@@ -13,7 +13,7 @@ export class Coverage {
   statements = 0;
   committedStatements = 0;
 
-  addCall({ script, features }: Call, expected: Expected): void {
+  addCall({ script, features }: Call, expected: ExpectedOutcome): void {
     this.statements += script.statements.length;
     for (const feature of features) this.features.add(feature);
     if ('errors' in expected) return void this.errcodes.add(expected.errors[0]?.errcode);

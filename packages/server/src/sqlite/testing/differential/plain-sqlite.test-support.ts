@@ -3,7 +3,7 @@ import { DatabaseSync, type StatementSync } from 'node:sqlite';
 import type { Sql, StatementOptions } from '../../index.ts';
 import type { Call } from './scenario.test-support.ts';
 import {
-  canonical,
+  canonicalize,
   definedCounters,
   type Failure,
   type GeneratedStatement,
@@ -13,7 +13,7 @@ import {
 } from './script.test-support.ts';
 
 /** The expected result. With `errors`, any one of them is correct, and omitted fields may have any value. */
-export type Expected = { readonly value: unknown } | { readonly errors: readonly Partial<Failure>[] };
+export type ExpectedOutcome = { readonly value: unknown } | { readonly errors: readonly Partial<Failure>[] };
 
 export class PlainSqlite {
   #database = new DatabaseSync(':memory:');
@@ -31,7 +31,7 @@ export class PlainSqlite {
     return statement;
   }
 
-  call(call: Call): Expected {
+  call(call: Call): ExpectedOutcome {
     try {
       return this.#transact(() => this.#runCall(call));
     } catch (error) {
@@ -85,7 +85,7 @@ export class PlainSqlite {
   /** Returns the error of SQLite, an empty object if the migration breaks a foreign key, or null if it succeeds. */
   migrate(statements: readonly string[]): Partial<Failure> | null {
     const violations = (): string[] =>
-      this.#prepare('pragma foreign_key_check', { readBigInts: true }).all().map(canonical);
+      this.#prepare('pragma foreign_key_check', { readBigInts: true }).all().map(canonicalize);
     const run = (): void => {
       const before = new Set(violations());
       for (const text of statements) this.#database.exec(text);
@@ -140,8 +140,8 @@ function expectedFailure(...alternatives: Partial<Failure>[]): Error {
   return Object.assign(new Error('The call must fail.'), { alternatives });
 }
 
-export function isExpected(outcome: Outcome, expected: Expected): boolean {
-  if ('value' in expected) return 'value' in outcome && canonical(outcome.value) === canonical(expected.value);
+export function isExpected(outcome: Outcome, expected: ExpectedOutcome): boolean {
+  if ('value' in expected) return 'value' in outcome && canonicalize(outcome.value) === canonicalize(expected.value);
   if ('value' in outcome) return false;
   return expected.errors.some((error) =>
     Object.entries(error).every(([field, value]) => outcome.error[field as keyof Failure] === value),

@@ -5,9 +5,9 @@ import type { Migration } from '../../index.ts';
 import { CALL_LIMITS, type Cluster, type Member, readJournal } from './cluster.test-support.ts';
 import { findDifference, readCleanup, readContents } from './contents.test-support.ts';
 import type { Coverage } from './coverage.test-support.ts';
-import { type Expected, isExpected, PlainSqlite } from './plain-sqlite.test-support.ts';
+import { type ExpectedOutcome, isExpected, PlainSqlite } from './plain-sqlite.test-support.ts';
 import type { Call, ConcurrentStep, Fault, MigrationStep, Scenario, Step } from './scenario.test-support.ts';
-import { canonical, captureOutcome, type Outcome } from './script.test-support.ts';
+import { canonicalize, captureOutcome, type Outcome } from './script.test-support.ts';
 
 /** The result of a read made while calls were in flight. */
 interface Observation {
@@ -29,7 +29,7 @@ export class ScenarioRun {
   readonly #seed: number;
   readonly #cluster: Cluster;
   readonly #coverage: Coverage;
-  readonly #plain = new PlainSqlite();
+  readonly #oracle = new PlainSqlite();
 
   constructor(seed: number, cluster: Cluster, coverage: Coverage) {
     this.#seed = seed;
@@ -42,14 +42,14 @@ export class ScenarioRun {
       await this.#replaceSchema(scenario);
       for (const step of scenario.steps) await this.#runStep(step);
     } finally {
-      this.#plain.close();
+      this.#oracle.close();
     }
   }
 
   /** Creates the scenario's schema. The same step drops the previous scenario's tables, which saves a migration. */
   async #replaceSchema({ definitions, definedBy }: Scenario): Promise<void> {
     this.trace.push(`-- schema, by ${definedBy}\n${toSql(definitions)}`);
-    const failure = this.#plain.migrate(definitions);
+    const failure = this.#oracle.migrate(definitions);
     if (failure !== null) throw new Error(`The generated schema is invalid: ${failure.message}`);
     const member = this.#cluster.member(this.#seed);
     const texts = [...(await member.db.read(readCleanup, CALL_LIMITS)), ...definitions];
@@ -70,7 +70,7 @@ export class ScenarioRun {
     if (step.type === 'restore') await this.#cluster.restore(member);
     else {
       await member.db.vacuum(CALL_LIMITS);
-      this.#plain.vacuum();
+      this.#oracle.vacuum();
     }
     this.#coverage.features.add(step.type);
   }
@@ -78,7 +78,7 @@ export class ScenarioRun {
   async #call(call: Call): Promise<void> {
     this.trace.push(describeCall(call));
     const outcome = await captureOutcome(this.#cluster.member(call.member).call(call));
-    const expected = this.#plain.call(call);
+    const expected = this.#oracle.call(call);
     this.#coverage.addCall(call, expected);
     if (!isResultLost(outcome)) assertExpected('The call', outcome, expected);
   }
@@ -103,7 +103,7 @@ export class ScenarioRun {
       // A partitioned member would respond only after the step.
       const member = cluster.member(call.member, fault?.type === 'partition' ? victim : null);
       const outcome = await captureOutcome(member.call(call, [round, index]));
-      const isInterrupted = member === victim && 'error' in outcome && INTERRUPTED.includes(outcome.error.code);
+      const isInterrupted = member === victim && 'error' in outcome && INTERRUPTED_CODES.includes(outcome.error.code);
       if (isInterrupted || isResultLost(outcome)) return { call, outcome: null, observation: null };
       const observation = await cluster
         .member(call.member + 1, victim)
@@ -119,43 +119,43 @@ export class ScenarioRun {
     });
     const closeRound = () => cluster.member(round).closeRound(round);
     const order = await retryOn(closeRound, ({ code }) => code === 'ResultLost');
-    this.trace[this.trace.length - 1] += `\n-- committed in the order ${canonical(order)}`;
+    this.trace[this.trace.length - 1] += `\n-- committed in the order ${canonicalize(order)}`;
     assertOrder(responses, order);
     this.#replay(responses, order, read.text);
     this.#coverage.features.add('concurrency');
   }
 
   /**
-   * Replays the calls on plain SQLite in commit order. A failed call is not in the journal, so it counts as correct if
-   * plain SQLite fails in the same way at some position in that order.
+   * Replays the calls on plain SQLite in commit order. A failed call has no position in that order, so it counts as
+   * correct if plain SQLite fails in the same way at any position.
    */
   #replay(responses: readonly Response[], order: readonly number[], read: string): void {
-    const unexplained = new Set(responses.filter(({ outcome }) => outcome !== null && 'error' in outcome));
+    const unexplainedFailures = new Set(responses.filter(({ outcome }) => outcome !== null && 'error' in outcome));
     for (let position = 0; position <= order.length; position++) {
-      for (const response of unexplained) {
-        const expected = this.#plain.call(response.call);
-        if ('value' in expected) this.#plain.undo();
+      for (const response of unexplainedFailures) {
+        const expected = this.#oracle.call(response.call);
+        if ('value' in expected) this.#oracle.undo();
         else if (isExpected(response.outcome as Outcome, expected)) {
-          unexplained.delete(response);
+          unexplainedFailures.delete(response);
           this.#coverage.addCall(response.call, expected);
         }
       }
       for (const { observation } of responses) {
         if (observation?.order.length !== position) continue;
-        const value = this.#plain.sql.prepare(read, { readBigInts: true }).all();
+        const value = this.#oracle.sql.prepare(read, { readBigInts: true }).all();
         assertExpected(`After ${position} calls, "${read}"`, { value: observation.rows }, { value });
       }
       const next = responses[order[position] ?? -1];
       if (next === undefined) break;
-      const expected = this.#plain.call(next.call);
+      const expected = this.#oracle.call(next.call);
       this.#coverage.addCall(next.call, expected);
       if (next.outcome !== null || 'errors' in expected) {
         assertExpected(`Call ${order[position]}`, next.outcome ?? { value: 'unknown' }, expected);
       }
     }
-    for (const response of unexplained) {
+    for (const response of unexplainedFailures) {
       const what = `Call ${responses.indexOf(response)}, at every position including the last,`;
-      assertExpected(what, response.outcome as Outcome, this.#plain.call(response.call));
+      assertExpected(what, response.outcome as Outcome, this.#oracle.call(response.call));
     }
   }
 
@@ -166,7 +166,7 @@ export class ScenarioRun {
       const members = step.members.map((index) => this.#cluster.member(index, victim));
       return Promise.all(members.map(({ db }) => captureOutcome(db.migrate(migration, CALL_LIMITS))));
     });
-    const failure = this.#plain.migrate(step.statements);
+    const failure = this.#oracle.migrate(step.statements);
     this.#coverage.addMigration(failure);
     this.#coverage.features.add(step.form === 'text' ? 'migration' : 'namedMigration');
     for (const outcome of outcomes) {
@@ -189,7 +189,7 @@ export class ScenarioRun {
     await this.#cluster.heal();
     const members = this.#cluster.available;
     const replicas = await Promise.all(members.map(({ db }) => db.read(readContents, CALL_LIMITS)));
-    const expected = readContents(this.#plain.sql);
+    const expected = readContents(this.#oracle.sql);
     for (const [index, { logical, physical, integrity }] of replicas.entries()) {
       const differences = {
         'differs from plain SQLite': findDifference(expected.logical, logical),
@@ -204,7 +204,7 @@ export class ScenarioRun {
 }
 
 /** The error codes of a call whose member stops. */
-const INTERRUPTED: readonly unknown[] = ['Stopped', 'Unknown'];
+const INTERRUPTED_CODES: readonly unknown[] = ['Stopped', 'Unknown'];
 
 /**
  * Whether the caller's member skipped the call's log entry by installing a snapshot. Later comparisons still check the
@@ -214,11 +214,11 @@ function isResultLost(outcome: Outcome): boolean {
   return 'error' in outcome && outcome.error.code === 'ResultLost';
 }
 
-function assertExpected(what: string, outcome: Outcome, expected: Expected): void {
+function assertExpected(what: string, outcome: Outcome, expected: ExpectedOutcome): void {
   if (isExpected(outcome, expected)) return;
-  const toLines = (each: Outcome | Expected): string[] =>
+  const toLines = (each: Outcome | ExpectedOutcome): string[] =>
     'value' in each
-      ? [each.value].flat().map((result, index) => `result ${index}: ${canonical(result)}`)
+      ? [each.value].flat().map((result, index) => `result ${index}: ${canonicalize(result)}`)
       : [JSON.stringify(each)];
   throw new Error(`${what} differs from plain SQLite.\n${findDifference(toLines(expected), toLines(outcome))}`);
 }
@@ -229,12 +229,12 @@ function assertOrder(responses: readonly Response[], order: readonly number[]): 
     const times = order.filter((call) => call === index).length;
     const hasSucceeded = outcome !== null && 'value' in outcome;
     if (outcome === null ? times > 1 : times !== Number(hasSucceeded)) {
-      throw new Error(`Call ${index} took effect ${times} times, with the outcome ${canonical(outcome)}.`);
+      throw new Error(`Call ${index} took effect ${times} times, with the outcome ${canonicalize(outcome)}.`);
     }
     if (observation === null) continue;
     const isPrefix = observation.order.every((call, position) => order[position] === call);
     if (!isPrefix || observation.order.includes(index) !== hasSucceeded) {
-      throw new Error(`A read after call ${index} saw the calls ${canonical(observation.order)}.`);
+      throw new Error(`A read after call ${index} saw the calls ${canonicalize(observation.order)}.`);
     }
   }
 }
@@ -256,7 +256,7 @@ function toSql(statements: readonly string[]): string {
 
 function describeCall({ api, script }: Call, prefix = ''): string {
   const lines = script.statements.map(({ text, values = [], method, isCaught }) => {
-    return `${text}; -- ${method}${values.length > 0 ? ` ${canonical(values)}` : ''}${isCaught ? ', errors caught' : ''}`;
+    return `${text}; -- ${method}${values.length > 0 ? ` ${canonicalize(values)}` : ''}${isCaught ? ', errors caught' : ''}`;
   });
   return [`-- ${prefix}${script.isAsync ? 'async ' : ''}${api}, ends with ${script.ending}`, ...lines].join('\n');
 }

@@ -58,145 +58,145 @@ export interface Scenario {
 const FAULTS = ['leaderTransfer', 'memberStop', 'partition', 'snapshot'] as const;
 /** Savepoint names, including some that an implementation might use internally. */
 const SAVEPOINTS = ['one', 'two', 'call', 'batch'];
-const INVALID = ['select * from missing', 'insert into audit values (1)', 'selec 1', "select json('{')"];
+const INVALID_STATEMENTS = ['select * from missing', 'insert into audit values (1)', 'selec 1', "select json('{')"];
 
 export function generateScenario(seed: number, disabled: readonly string[]): Scenario {
   return new ScenarioGenerator(new Choices(seed, disabled)).generate();
 }
 
 class ScenarioGenerator {
-  readonly #choose: Choices;
+  readonly #choices: Choices;
   readonly #tables: Table[] = [];
   readonly #objects: SchemaObject[];
 
-  constructor(choose: Choices) {
-    this.#choose = choose;
-    for (let count = choose.between(2, 4); count > 0; count--) this.#tables.push(new Table(choose, this.#tables));
-    this.#objects = [...this.#tables, ...generateSpecialObjects(choose, this.#tables)];
+  constructor(choices: Choices) {
+    this.#choices = choices;
+    for (let count = choices.between(2, 4); count > 0; count--) this.#tables.push(new Table(choices, this.#tables));
+    this.#objects = [...this.#tables, ...generateSpecialObjects(choices, this.#tables)];
   }
 
   generate(): Scenario {
-    const choose = this.#choose;
-    const audit = `create table audit (${choose.has('keyless') ? '' : 'id integer primary key, '}event, subject)`;
+    const choices = this.#choices;
+    const audit = `create table audit (${choices.has('keyless') ? '' : 'id integer primary key, '}event, subject)`;
     const fills = this.#tables.map((table) => this.#createCall([table.fill(), table.insert()], 'transaction'));
-    const steps = choose.list(10, 16, () => this.#step());
-    const insert = (step: Step): void => void steps.splice(choose.below(steps.length), 0, step);
-    if (choose.has('migration')) for (const step of choose.list(1, 2, () => this.#migration())) insert(step);
-    for (const type of ['vacuum', 'restore'] as const) if (choose.has(type)) insert({ type, member: choose.below(3) });
-    if (choose.chance(0.3)) insert({ type: 'compare' });
+    const steps = choices.list(10, 16, () => this.#generateStep());
+    const insert = (step: Step): void => void steps.splice(choices.below(steps.length), 0, step);
+    if (choices.has('migration')) for (const step of choices.list(1, 2, () => this.#generateMigration())) insert(step);
+    for (const type of ['vacuum', 'restore'] as const) if (choices.has(type)) insert({ type, member: choices.below(3) });
+    if (choices.chance(0.3)) insert({ type: 'compare' });
     return {
       definitions: [audit, ...this.#objects.flatMap(({ definitions }) => definitions)],
-      definedBy: choose.has('transactionalDdl') ? 'transaction' : 'migration',
+      definedBy: choices.has('transactionalDdl') ? 'transaction' : 'migration',
       steps: [...fills.map((call): Step => ({ type: 'call', call })), ...steps, { type: 'compare' }],
     };
   }
 
-  #step(): Step {
-    const choose = this.#choose;
-    if (choose.use('concurrency', 0.35, [])) {
-      const calls = choose.list(2, 7, () => this.#transaction());
-      return { type: 'concurrent', calls, read: this.#read(), fault: this.#fault(4) };
+  #generateStep(): Step {
+    const choices = this.#choices;
+    if (choices.use('concurrency', 0.35, [])) {
+      const calls = choices.list(2, 7, () => this.#generateTransaction());
+      return { type: 'concurrent', calls, read: this.#generateRead(), fault: this.#generateFault(4) };
     }
-    if (choose.use('query', 0.15, [])) return { type: 'call', call: this.#createCall([this.#read()], 'query') };
-    if (!choose.use('execute', 0.3, [])) return { type: 'call', call: this.#transaction() };
-    return { type: 'call', call: this.#createCall([choose.chance(0.3) ? this.#read() : this.#write()], 'execute') };
+    if (choices.use('query', 0.15, [])) return { type: 'call', call: this.#createCall([this.#generateRead()], 'query') };
+    if (!choices.use('execute', 0.3, [])) return { type: 'call', call: this.#generateTransaction() };
+    return { type: 'call', call: this.#createCall([choices.chance(0.3) ? this.#generateRead() : this.#generateWrite()], 'execute') };
   }
 
-  #fault(maxDelayMs: number): Fault | null {
-    const choose = this.#choose;
-    const fault = { type: choose.pick(FAULTS), target: choose.below(3), delayMs: choose.below(maxDelayMs) };
-    return choose.has(fault.type) ? fault : null;
+  #generateFault(maxDelayMs: number): Fault | null {
+    const choices = this.#choices;
+    const fault = { type: choices.pick(FAULTS), target: choices.below(3), delayMs: choices.below(maxDelayMs) };
+    return choices.has(fault.type) ? fault : null;
   }
 
-  #transaction(): Call {
-    const api = this.#choose.use('batch', 0.2, []) ? 'batch' : 'transaction';
-    return this.#createCall(this.#choose.list(1, 4, () => this.#fragment()).flat(), api);
+  #generateTransaction(): Call {
+    const api = this.#choices.use('batch', 0.2, []) ? 'batch' : 'transaction';
+    return this.#createCall(this.#choices.list(1, 4, () => this.#generateFragment()).flat(), api);
   }
 
   #createCall(generated: readonly GeneratedStatement[], api: Call['api']): Call {
-    const choose = this.#choose;
+    const choices = this.#choices;
     const features: Feature[] = api === 'transaction' ? [] : [api];
     const use = (feature: Feature, probability: number): boolean =>
-      api === 'transaction' && choose.use(feature, probability, features);
+      api === 'transaction' && choices.use(feature, probability, features);
     const catches = use('caughtError', 0.5);
-    const statements = generated.map((each) => ({ ...each, method: this.#method(each), isCaught: catches }));
+    const statements = generated.map((each) => ({ ...each, method: this.#pickMethod(each), isCaught: catches }));
     let ending: Script['ending'] = 'return';
     if (use('thrownError', 0.08)) ending = 'throw';
-    else if (use('lateStatement', 0.1)) ending = choose.pick(['await', 'leak']);
+    else if (use('lateStatement', 0.1)) ending = choices.pick(['await', 'leak']);
     const isAsync = ending === 'await' || use('asyncFunction', 0.4);
     use('mixedVersions', 0.4);
-    return { api, script: { statements, ending, isAsync }, member: choose.below(3), features };
+    return { api, script: { statements, ending, isAsync }, member: choices.below(3), features };
   }
 
-  #method({ kind, features, values = [] }: GeneratedStatement): ScriptStatement['method'] {
-    if (values.length === 0 && this.#choose.use('transactionalDdl', kind === 'other' ? 0.5 : 0.1, [])) return 'exec';
+  #pickMethod({ kind, features, values = [] }: GeneratedStatement): ScriptStatement['method'] {
+    if (values.length === 0 && this.#choices.use('transactionalDdl', kind === 'other' ? 0.5 : 0.1, [])) return 'exec';
     return kind === 'read' || features.includes('returning')
-      ? this.#choose.pick(['all', 'all', 'get', 'iterate'])
+      ? this.#choices.pick(['all', 'all', 'get', 'iterate'])
       : 'run';
   }
 
   /** Returns statements that belong together. */
-  #fragment(): GeneratedStatement[] {
-    const choose = this.#choose;
+  #generateFragment(): GeneratedStatement[] {
+    const choices = this.#choices;
     const features: Feature[] = [];
     const toStatement = (text: string): GeneratedStatement => ({ text, kind: 'other', features });
-    const table = choose.pick(this.#tables);
-    if (choose.use('savepoint', 0.12, features)) {
-      const name = choose.pick(SAVEPOINTS);
+    const table = choices.pick(this.#tables);
+    if (choices.use('savepoint', 0.12, features)) {
+      const name = choices.pick(SAVEPOINTS);
       const [release, rollback] = [`release ${name}`, `rollback to ${name}`];
-      const end = choose.pick([[release], [rollback, release], [rollback], [], [`release ${choose.pick(SAVEPOINTS)}`]]);
-      return [toStatement(`savepoint ${name}`), ...this.#fragment(), this.#write(), ...end.map(toStatement)];
+      const end = choices.pick([[release], [rollback, release], [rollback], [], [`release ${choices.pick(SAVEPOINTS)}`]]);
+      return [toStatement(`savepoint ${name}`), ...this.#generateFragment(), this.#generateWrite(), ...end.map(toStatement)];
     }
-    if (choose.use('transactionalDdl', 0.05, features)) return [...table.alter().map(toStatement), table.read()];
-    if (choose.use('temporaryTable', 0.05, features)) {
+    if (choices.use('transactionalDdl', 0.05, features)) return [...table.alter().map(toStatement), table.read()];
+    if (choices.use('temporaryTable', 0.05, features)) {
       return [
         `create temp table if not exists picked as select id from ${table.name} order by id limit 2`,
         `update ${table.name} set c = 'picked' where id in picked`,
-        ...choose.pick([[], ['drop table picked']]),
+        ...choices.pick([[], ['drop table picked']]),
       ].map(toStatement);
     }
-    if (choose.use('pragma', 0.1, features)) {
-      const pragma = choose.pick([
+    if (choices.use('pragma', 0.1, features)) {
+      const pragma = choices.pick([
         'defer_foreign_keys = on',
         'recursive_triggers = on',
-        `user_version = ${choose.below(99)}`,
+        `user_version = ${choices.below(99)}`,
       ]);
       return [toStatement(`pragma ${pragma}`), table.write()];
     }
-    if (choose.chance(0.01)) return [{ text: choose.pick(INVALID), kind: 'read', features }];
-    return [choose.chance(0.2) ? this.#read() : this.#write()];
+    if (choices.chance(0.01)) return [{ text: choices.pick(INVALID_STATEMENTS), kind: 'read', features }];
+    return [choices.chance(0.2) ? this.#generateRead() : this.#generateWrite()];
   }
 
-  #write(): GeneratedStatement {
-    return this.#choose.pick([...this.#tables, ...this.#objects]).write();
+  #generateWrite(): GeneratedStatement {
+    return this.#choices.pick([...this.#tables, ...this.#objects]).write();
   }
 
-  #read(): GeneratedStatement {
-    return this.#choose.pick(this.#objects).read();
+  #generateRead(): GeneratedStatement {
+    return this.#choices.pick(this.#objects).read();
   }
 
-  #migration(): MigrationStep {
-    const choose = this.#choose;
+  #generateMigration(): MigrationStep {
+    const choices = this.#choices;
     const generatePart = (): string[] => {
-      const table = choose.pick(this.#tables);
-      return choose.pick([
+      const table = choices.pick(this.#tables);
+      return choices.pick([
         () => table.alter(),
         () => table.alter(),
         () => table.rebuild(),
-        () => [inlineValues(this.#write())],
-        () => [inlineValues(this.#write())],
+        () => [inlineValues(this.#generateWrite())],
+        () => [inlineValues(this.#generateWrite())],
         // Nothing cascades in a migration, so these two break foreign keys if the table has any.
         () => [`delete from ${table.name} where a % 2 = 0`],
         () => [`update ${table.name} set parent = 77777 where a % 3 = 0`],
-        () => [choose.chance(0.5) ? choose.pick(INVALID) : `analyze ${table.name}`],
+        () => [choices.chance(0.5) ? choices.pick(INVALID_STATEMENTS) : `analyze ${table.name}`],
       ])();
     };
     return {
       type: 'migration',
-      form: choose.has('namedMigration') ? choose.pick(['sql', 'function']) : 'text',
-      statements: choose.list(1, 3, generatePart).flat(),
-      members: choose.list(1, choose.pick([1, 1, 3]), () => choose.below(3)),
-      fault: this.#fault(40),
+      form: choices.has('namedMigration') ? choices.pick(['sql', 'function']) : 'text',
+      statements: choices.list(1, 3, generatePart).flat(),
+      members: choices.list(1, choices.pick([1, 1, 3]), () => choices.below(3)),
+      fault: this.#generateFault(40),
     };
   }
 }

@@ -104,13 +104,13 @@ export function captureOutcome(call: Promise<unknown>): Promise<Outcome> {
 }
 
 /** Returns a string that is equal for equal values, and distinguishes SQLite's storage classes. Long values are hashed. */
-export function canonical(value: unknown): string {
+export function canonicalize(value: unknown): string {
   if (typeof value === 'bigint') return `${value}n`;
   if (typeof value === 'string') return JSON.stringify(abbreviate(value));
   if (value instanceof Uint8Array) return `x'${abbreviate(Buffer.from(value).toString('hex'))}'`;
-  if (Array.isArray(value)) return `[${value.map(canonical).join(', ')}]`;
+  if (Array.isArray(value)) return `[${value.map(canonicalize).join(', ')}]`;
   if (typeof value !== 'object' || value === null) return String(value);
-  const fields = Object.entries(value).map(([name, each]) => `${name}: ${canonical(each)}`);
+  const fields = Object.entries(value).map(([name, each]) => `${name}: ${canonicalize(each)}`);
   return `{${fields.join(', ')}}`;
 }
 

@@ -25,7 +25,7 @@ const MAX_ROWID = 2n ** 63n - 1n;
 export class Table implements SchemaObject {
   readonly name: string;
   readonly definitions: readonly string[];
-  readonly #choose: Choices;
+  readonly #choices: Choices;
   readonly #features: Feature[] = [];
   readonly #key: Key;
   readonly #hasRowid: boolean;
@@ -33,31 +33,31 @@ export class Table implements SchemaObject {
   /** The part of `create table` after the name. */
   readonly #body: string;
 
-  /** Foreign keys refer only to `earlier` tables and to this one, so tables can be dropped in reverse order. */
-  constructor(choose: Choices, earlier: readonly Table[]) {
-    const used = this.#features;
-    this.name = `t${earlier.length}`;
-    this.#choose = choose;
-    const key = choose.pick(KEYS);
-    this.#key = choose.use(key, 0.9, used) ? key : 'integer';
-    this.#hasRowid = ['autoincrement', 'keyless'].includes(this.#key) || !choose.use('withoutRowid', 0.45, used);
-    const parents = [...earlier, ...earlier, this].filter((each) => !['keyless', 'compositeKey'].includes(each.#key));
-    this.#parent = parents.length > 0 && choose.use('cascade', 0.8, used) ? choose.pick(parents) : null;
+  /** Foreign keys refer only to `earlierTables` and to this table, so tables can be dropped in reverse order. */
+  constructor(choices: Choices, earlierTables: readonly Table[]) {
+    const usedFeatures = this.#features;
+    this.name = `t${earlierTables.length}`;
+    this.#choices = choices;
+    const key = choices.pick(KEYS);
+    this.#key = choices.use(key, 0.9, usedFeatures) ? key : 'integer';
+    this.#hasRowid = ['autoincrement', 'keyless'].includes(this.#key) || !choices.use('withoutRowid', 0.45, usedFeatures);
+    const parents = [...earlierTables, ...earlierTables, this].filter((each) => !['keyless', 'compositeKey'].includes(each.#key));
+    this.#parent = parents.length > 0 && choices.use('cascade', 0.8, usedFeatures) ? choices.pick(parents) : null;
     this.#body = this.#generateBody();
     this.definitions = [
       `create table ${this.name} ${this.#body}`,
-      ...choose.list(0, 2, () => this.#createIndex(used)),
-      ...choose.list(0, 3, () => this.#createTrigger(used)).flat(),
+      ...choices.list(0, 2, () => this.#createIndex(usedFeatures)),
+      ...choices.list(0, 3, () => this.#createTrigger(usedFeatures)).flat(),
     ];
   }
 
   #generateBody(): string {
-    const [choose, used] = [this.#choose, this.#features];
-    const isStrict = choose.use('strict', 0.4, used);
+    const [choices, usedFeatures] = [this.#choices, this.#features];
+    const isStrict = choices.use('strict', 0.4, usedFeatures);
     const any = isStrict ? 'any' : '';
-    const collate = () => (choose.use('collation', 0.7, used) ? ` collate ${choose.pick(['nocase', 'rtrim'])}` : '');
+    const collate = () => (choices.use('collation', 0.7, usedFeatures) ? ` collate ${choices.pick(['nocase', 'rtrim'])}` : '');
     const onConflict = () =>
-      choose.use('conflictClause', 0.3, used) ? ` on conflict ${choose.pick(RESOLUTIONS)}` : '';
+      choices.use('conflictClause', 0.3, usedFeatures) ? ` on conflict ${choices.pick(RESOLUTIONS)}` : '';
     const keys: Record<Key, () => string> = {
       integer: () => `integer primary key${onConflict()}`,
       autoincrement: () => 'integer primary key autoincrement',
@@ -68,13 +68,13 @@ export class Table implements SchemaObject {
     };
     const columns = [
       `id ${keys[this.#key]()}`,
-      `a integer not null${onConflict()} default 7${choose.pick(['', ' check (a < 98)'])}`,
-      `b text${collate()}${choose.chance(0.3) ? ` unique${onConflict()}` : ''}`,
-      `c ${isStrict ? 'any' : choose.pick(['', 'blob', 'real', 'numeric', 'text'])}`,
+      `a integer not null${onConflict()} default 7${choices.pick(['', ' check (a < 98)'])}`,
+      `b text${collate()}${choices.chance(0.3) ? ` unique${onConflict()}` : ''}`,
+      `c ${isStrict ? 'any' : choices.pick(['', 'blob', 'real', 'numeric', 'text'])}`,
       `parent ${any}${this.#generateReference()}`,
     ];
-    if (choose.use('generatedColumn', 0.6, used)) {
-      columns.push(`g text as (${choose.pick(['a * 2', 'upper(b) || a'])}) ${choose.pick(['stored', 'virtual'])}`);
+    if (choices.use('generatedColumn', 0.6, usedFeatures)) {
+      columns.push(`g text as (${choices.pick(['a * 2', 'upper(b) || a'])}) ${choices.pick(['stored', 'virtual'])}`);
     }
     if (this.#key === 'compositeKey') columns.push(`primary key (id, a desc)${onConflict()}`);
     const options = [...(isStrict ? ['strict'] : []), ...(this.#hasRowid ? [] : ['without rowid'])];
@@ -83,31 +83,31 @@ export class Table implements SchemaObject {
 
   #generateReference(): string {
     if (this.#parent === null) return '';
-    const choose = this.#choose;
-    const deferred = choose.use('deferredKey', 0.6, this.#features) ? ' deferrable initially deferred' : '';
-    return ` references ${this.#parent.name} (id) on delete ${choose.pick(ACTIONS)} on update ${choose.pick(ACTIONS)}${deferred}`;
+    const choices = this.#choices;
+    const deferred = choices.use('deferredKey', 0.6, this.#features) ? ' deferrable initially deferred' : '';
+    return ` references ${this.#parent.name} (id) on delete ${choices.pick(ACTIONS)} on update ${choices.pick(ACTIONS)}${deferred}`;
   }
 
-  #createIndex(used: Feature[]): string {
-    const choose = this.#choose;
-    const terms = choose.use('expressionIndex', 0.7, used)
-      ? choose.pick(['(lower(b), a)', '(a % 10, length(c), id)', '(b collate nocase desc) where a > 50'])
-      : choose.pick(['(a, b)', '(parent, id)', '(c, b)']);
-    return `create ${choose.pick(['', '', 'unique '])}index if not exists ${this.#dependentName('index')} on ${this.name} ${terms}`;
+  #createIndex(usedFeatures: Feature[]): string {
+    const choices = this.#choices;
+    const terms = choices.use('expressionIndex', 0.7, usedFeatures)
+      ? choices.pick(['(lower(b), a)', '(a % 10, length(c), id)', '(b collate nocase desc) where a > 50'])
+      : choices.pick(['(a, b)', '(parent, id)', '(c, b)']);
+    return `create ${choices.pick(['', '', 'unique '])}index if not exists ${this.#dependentName('index')} on ${this.name} ${terms}`;
   }
 
-  #createTrigger(used: Feature[]): string[] {
-    const choose = this.#choose;
-    const event = choose.pick(['insert', 'update', 'update of b', 'delete']);
+  #createTrigger(usedFeatures: Feature[]): string[] {
+    const choices = this.#choices;
+    const event = choices.pick(['insert', 'update', 'update of b', 'delete']);
     const row = event === 'delete' ? 'old' : 'new';
     const head = `create trigger if not exists ${this.#dependentName('trigger')}`;
-    if (choose.use('raise', 0.4, used)) {
-      const raise = choose.pick(['ignore', "abort, 'aborted'", "fail, 'failed'", "rollback, 'rolled back'"]);
-      const when = `${choose.pick(['before', 'after'])} ${event} on ${this.name} when ${row}.a % 13 = ${choose.below(13)}`;
+    if (choices.use('raise', 0.4, usedFeatures)) {
+      const raise = choices.pick(['ignore', "abort, 'aborted'", "fail, 'failed'", "rollback, 'rolled back'"]);
+      const when = `${choices.pick(['before', 'after'])} ${event} on ${this.name} when ${row}.a % 13 = ${choices.below(13)}`;
       return [`${head} ${when} begin select raise(${raise}); end`];
     }
-    if (!choose.use('trigger', 0.9, used)) return [];
-    const body = choose.pick([
+    if (!choices.use('trigger', 0.9, usedFeatures)) return [];
+    const body = choices.pick([
       `insert into audit (event, subject) values ('${event} ${this.name}', ${row}.id)`,
       `update ${this.name} set a = a + 1 where id = ${row}.id and a % 4 <> 0`,
       `delete from audit where subject = ${row}.id`,
@@ -116,21 +116,21 @@ export class Table implements SchemaObject {
   }
 
   #dependentName(type: 'index' | 'trigger'): string {
-    return `${this.name}_${type}${this.#choose.below(4)}`;
+    return `${this.name}_${type}${this.#choices.below(4)}`;
   }
 
   write(): GeneratedStatement {
-    const choose = this.#choose;
-    if (choose.chance(0.5)) return this.insert();
+    const choices = this.#choices;
+    if (choices.chance(0.5)) return this.insert();
     const features = [...this.#features];
-    const text = choose.chance(0.75)
+    const text = choices.chance(0.75)
       ? `update${this.#resolution(features)} ${this.name} set ${this.#assignment(features)} where ${this.#condition()}`
       : `delete from ${this.name} where ${this.#condition()}`;
     return { text: `${text}${this.#returning(features)}`, kind: 'write', features };
   }
 
   insert(): GeneratedStatement {
-    const choose = this.#choose;
+    const choices = this.#choices;
     const features = [...this.#features];
     const values: SQLInputValue[] = [];
     const bind = (value: SQLInputValue): string => {
@@ -138,20 +138,20 @@ export class Table implements SchemaObject {
       return '?';
     };
     const row = (): string => {
-      const columnValues = [this.#keyValue(features), this.#integer(), choose.label(), this.#anyValue(features)];
-      return `(${columnValues.map(choose.chance(0.5) ? bind : toLiteral).join(', ')}, ${this.#parentValue()})`;
+      const columnValues = [this.#keyValue(features), this.#integer(), choices.label(), this.#anyValue(features)];
+      return `(${columnValues.map(choices.chance(0.5) ? bind : toLiteral).join(', ')}, ${this.#parentValue()})`;
     };
     const head = `insert${this.#resolution(features)} into ${this.name} (id, a, b, c, parent)`;
-    const isUpsert = choose.use('upsert', 0.3, features);
-    const action = choose.pick(['nothing', 'update set c = excluded.c', 'update set a = a + 1 where a < excluded.a']);
+    const isUpsert = choices.use('upsert', 0.3, features);
+    const action = choices.pick(['nothing', 'update set c = excluded.c', 'update set a = a + 1 where a < excluded.a']);
     const tail = `${isUpsert ? ` on conflict do ${action}` : ''}${this.#returning(features)}`;
-    const text = `${head} values ${choose.list(1, 3, row).join(', ')}${tail}`;
+    const text = `${head} values ${choices.list(1, 3, row).join(', ')}${tail}`;
     return { text, values, kind: this.#hasRowid && !isUpsert ? 'insert' : 'write', features };
   }
 
   /** Returns an insert of enough rows to split pages. */
   fill(): GeneratedStatement {
-    const [first, count] = [this.#choose.between(100, 5_000), this.#choose.pick([5, 20, 120])];
+    const [first, count] = [this.#choices.between(100, 5_000), this.#choices.pick([5, 20, 120])];
     const series = `with recursive n (i) as (values (${first}) union all select i + 1 from n where i < ${first + count})`;
     const id = this.#key === 'textKey' ? "'Key' || i" : 'i';
     const row = `${id}, i % 7 * 13, 'Row ' || i, printf('%.*c', i % 90, 'c'), ${this.#parentValue()}`;
@@ -161,7 +161,7 @@ export class Table implements SchemaObject {
 
   read(): GeneratedStatement {
     const { name } = this;
-    const text = this.#choose.pick([
+    const text = this.#choices.pick([
       `select ${this.#hasRowid ? 'rowid as row, ' : ''}* from ${name} where ${this.#condition()} limit 8`,
       `select * from ${name} limit 3`,
       `select count(*), total(a), min(b), max(id) from ${name}`,
@@ -174,14 +174,14 @@ export class Table implements SchemaObject {
   /** Returns statements that change the schema of this table. */
   alter(): string[] {
     const { name } = this;
-    const choose = this.#choose;
+    const choices = this.#choices;
     const alter = `alter table ${name}`;
-    const column = `extra${choose.below(3)}`;
-    return choose.pick([
+    const column = `extra${choices.below(3)}`;
+    return choices.pick([
       () => [this.#createIndex([])],
       () => [`drop trigger if exists ${this.#dependentName('trigger')}`, ...this.#createTrigger([])],
       () => [`drop index if exists ${this.#dependentName('index')}`, `reindex ${name}`],
-      () => [`${alter} add column ${column} text default '${choose.word()}'`],
+      () => [`${alter} add column ${column} text default '${choices.word()}'`],
       () => [`${alter} add column scratch integer default 1`, `${alter} drop column scratch`],
       () => [`${alter} rename column c to renamed`, `${alter} rename column renamed to c`],
       () => [`${alter} rename to renamed`, `alter table renamed rename to ${name}`],
@@ -204,22 +204,22 @@ export class Table implements SchemaObject {
     ];
   }
 
-  #resolution(used: Feature[]): string {
-    return this.#choose.use('conflictClause', 0.4, used) ? ` or ${this.#choose.pick(RESOLUTIONS)}` : '';
+  #resolution(usedFeatures: Feature[]): string {
+    return this.#choices.use('conflictClause', 0.4, usedFeatures) ? ` or ${this.#choices.pick(RESOLUTIONS)}` : '';
   }
 
-  #returning(used: Feature[]): string {
-    return this.#choose.use('returning', 0.3, used) ? ` returning ${this.#choose.pick(['*', 'id', 'a, b'])}` : '';
+  #returning(usedFeatures: Feature[]): string {
+    return this.#choices.use('returning', 0.3, usedFeatures) ? ` returning ${this.#choices.pick(['*', 'id', 'a, b'])}` : '';
   }
 
-  #assignment(used: Feature[]): string {
-    const choose = this.#choose;
+  #assignment(usedFeatures: Feature[]): string {
+    const choices = this.#choices;
     // The new key equals the old one in comparisons, but is stored differently.
-    const equalKey = { textKey: choose.pick(['lower(id)', 'upper(id)', "id || ' '"]), untypedKey: 'id * 1.0' };
-    return choose.pick([
-      () => `a = (a + ${choose.between(1, 20)}) % 99`,
-      () => `b = ${choose.pick(['lower(b)', 'upper(b)', "b || 'x'", 'null'])}`,
-      () => `c = ${toLiteral(this.#anyValue(used))}`,
+    const equalKey = { textKey: choices.pick(['lower(id)', 'upper(id)', "id || ' '"]), untypedKey: 'id * 1.0' };
+    return choices.pick([
+      () => `a = (a + ${choices.between(1, 20)}) % 99`,
+      () => `b = ${choices.pick(['lower(b)', 'upper(b)', "b || 'x'", 'null'])}`,
+      () => `c = ${toLiteral(this.#anyValue(usedFeatures))}`,
       () => `parent = ${this.#parentValue()}`,
       () => `id = ${this.#key === 'textKey' || this.#key === 'untypedKey' ? equalKey[this.#key] : 'id % 1000 + 40'}`,
       () => (this.#key === 'keyless' ? 'rowid = rowid + 1000' : `(a, c) = (${toLiteral(this.#integer())}, a)`),
@@ -227,41 +227,41 @@ export class Table implements SchemaObject {
   }
 
   #condition(): string {
-    const choose = this.#choose;
-    return choose.pick([
-      `id in (select id from ${this.name} order by id limit ${choose.between(1, 3)} offset ${choose.below(4)})`,
+    const choices = this.#choices;
+    return choices.pick([
+      `id in (select id from ${this.name} order by id limit ${choices.between(1, 3)} offset ${choices.below(4)})`,
       `id = (select max(id) from ${this.name})`,
-      `a % 5 = ${choose.below(5)}`,
-      `b like '${choose.word()}%'`,
-      `b > '${choose.label()}'`,
+      `a % 5 = ${choices.below(5)}`,
+      `b like '${choices.word()}%'`,
+      `b > '${choices.label()}'`,
     ]);
   }
 
-  #keyValue(used: Feature[]): SQLInputValue {
-    const choose = this.#choose;
-    const small = choose.between(1, 60);
-    if (this.#key === 'textKey') return choose.chance(0.03) ? null : choose.label();
-    if (this.#key === 'untypedKey') return choose.pick([BigInt(small), small, String(small)]);
-    if (choose.use('largeId', 0.1, used)) {
+  #keyValue(usedFeatures: Feature[]): SQLInputValue {
+    const choices = this.#choices;
+    const small = choices.between(1, 60);
+    if (this.#key === 'textKey') return choices.chance(0.03) ? null : choices.label();
+    if (this.#key === 'untypedKey') return choices.pick([BigInt(small), small, String(small)]);
+    if (choices.use('largeId', 0.1, usedFeatures)) {
       // After the largest rowid, AUTOINCREMENT fails with SQLITE_FULL. Other tables would pick rowids at random.
-      if (this.#key === 'autoincrement' && choose.chance(0.15)) return MAX_ROWID;
-      return choose.pick([2n ** 53n, 2n ** 62n, -(2n ** 62n)]) + BigInt(small);
+      if (this.#key === 'autoincrement' && choices.chance(0.15)) return MAX_ROWID;
+      return choices.pick([2n ** 53n, 2n ** 62n, -(2n ** 62n)]) + BigInt(small);
     }
-    return this.#hasRowid && choose.chance(0.5) ? null : BigInt(small);
+    return this.#hasRowid && choices.chance(0.5) ? null : BigInt(small);
   }
 
   #integer(): SQLInputValue {
-    return this.#choose.chance(0.02) ? this.#choose.pick([null, 'many']) : BigInt(this.#choose.below(100));
+    return this.#choices.chance(0.02) ? this.#choices.pick([null, 'many']) : BigInt(this.#choices.below(100));
   }
 
-  #anyValue(used: Feature[]): SQLInputValue {
-    const choose = this.#choose;
-    if (choose.use('overflowPage', 0.1, used)) return choose.label().repeat(choose.between(150, 1_500));
-    const bytes = Uint8Array.from(choose.list(0, 9, () => choose.below(256)));
-    return choose.pick([
+  #anyValue(usedFeatures: Feature[]): SQLInputValue {
+    const choices = this.#choices;
+    if (choices.use('overflowPage', 0.1, usedFeatures)) return choices.label().repeat(choices.between(150, 1_500));
+    const bytes = Uint8Array.from(choices.list(0, 9, () => choices.below(256)));
+    return choices.pick([
       null,
-      BigInt(choose.below(9)),
-      choose.below(999) / 8,
+      BigInt(choices.below(9)),
+      choices.below(999) / 8,
       1e300,
       -MAX_ROWID,
       '',
@@ -272,10 +272,10 @@ export class Table implements SchemaObject {
   }
 
   #parentValue(): string {
-    const choose = this.#choose;
-    if (this.#parent === null || choose.chance(0.2)) return 'null';
-    if (choose.chance(0.06)) return String(choose.between(1, 60));
-    return `(select id from ${this.#parent.name} order by id limit 1 offset ${choose.below(4)})`;
+    const choices = this.#choices;
+    if (this.#parent === null || choices.chance(0.2)) return 'null';
+    if (choices.chance(0.06)) return String(choices.between(1, 60));
+    return `(select id from ${this.#parent.name} order by id limit 1 offset ${choices.below(4)})`;
   }
 }
 
