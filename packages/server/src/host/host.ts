@@ -52,7 +52,7 @@ import { MembershipClient, toMemberView } from './membership-client.ts';
 import { newDriver } from './new-driver.ts';
 import { newTelemetry } from './new-telemetry.ts';
 import { newTransport } from './new-transport.ts';
-import { repairingError, whyNotServing } from './not-serving.ts';
+import { repairingError, findNotServingError } from './not-serving.ts';
 import { openDisk } from './open-disk.ts';
 import { type HostOptions, type MemberEnvironment } from './options.ts';
 import { QuorumMonitor } from './quorum-monitor.ts';
@@ -476,7 +476,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   }
 
   #toRejectionError(reason: Rejection): OperationError {
-    const notServingError = reason === 'NoLeader' ? whyNotServing(this.status()) : null;
+    const notServingError = reason === 'NoLeader' ? findNotServingError(this.status()) : null;
     return notServingError ?? this.clusterMembers.explainError(rejectionError(reason, this.leader()));
   }
 

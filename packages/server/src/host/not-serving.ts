@@ -15,7 +15,7 @@ export function repairingError(): OperationError {
 }
 
 /** Returns why the driver has rejected a request with `NoLeader`, or null if there really is no leader. */
-export function whyNotServing({ isRepairing, isDiskStalled }: DriverStatus): OperationError | null {
+export function findNotServingError({ isRepairing, isDiskStalled }: DriverStatus): OperationError | null {
   if (isRepairing) return repairingError();
   if (!isDiskStalled) return null;
   const message = 'The disk of this member has stalled, so nothing was changed. Ask another member.';

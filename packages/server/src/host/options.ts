@@ -291,7 +291,7 @@ function createPbftSigner(
   throw new PolderError('InvalidOptions', `${why}: set signing (docs/PBFT.md). The member was not started.`);
 }
 
-export function schemeOf(certificates: Certificates | null): Scheme {
+export function getUrlScheme(certificates: Certificates | null): Scheme {
   return certificates === null ? 'http' : 'https';
 }
 
@@ -302,7 +302,7 @@ export function resolveBindAddress(
   certificates: Certificates | null,
 ): ListenAddress | undefined {
   const address = parseListenUrl(urls?.[0] ?? '') ?? undefined;
-  const scheme = schemeOf(certificates);
+  const scheme = getUrlScheme(certificates);
   if (address === undefined || address.scheme === scheme) return address;
   const why = scheme === 'https' ? 'this port uses TLS' : 'this port has no certificate';
   throw new PolderError(

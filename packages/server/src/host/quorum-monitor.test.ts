@@ -6,12 +6,12 @@ const POLL_INTERVAL_MS = 125;
 
 let nowMs: number;
 let leader: number;
-let cutOffs: number;
+let cutOffCount: number;
 let voters: readonly number[];
-let silent: readonly number[];
-let why: string;
+let silentVoters: readonly number[];
+let cutOffReason: string;
 let monitor: QuorumMonitor;
-let probed: Set<number>;
+let probedPeers: Set<number>;
 /** The members that send frames continuously. */
 let senders: readonly number[];
 /** The members that respond to probes. */
@@ -19,8 +19,8 @@ let responders: readonly number[];
 
 function start(size: number, passedMs = 10_000): void {
   voters = Array.from({ length: size }, (_, at) => at + 1);
-  [nowMs, leader, cutOffs, senders, responders] = [0, 2, 0, [2], voters];
-  probed = new Set();
+  [nowMs, leader, cutOffCount, senders, responders] = [0, 2, 0, [2], voters];
+  probedPeers = new Set();
   monitor = new QuorumMonitor({
     member: 1,
     timing: { electionTimeoutUs: 1_000_000, proposalTimeoutUs: 5_000_000 },
@@ -30,12 +30,12 @@ function start(size: number, passedMs = 10_000): void {
       return { leader, configurationIndex: voters.length, configuration } as unknown as DriverStatus;
     },
     probe: (peer) => {
-      probed.add(peer);
+      probedPeers.add(peer);
       if (responders.includes(peer)) monitor.onFrameFrom(peer);
     },
     onCutOff: (ids, message) => {
-      cutOffs++;
-      [silent, why] = [ids, message];
+      cutOffCount++;
+      [silentVoters, cutOffReason] = [ids, message];
     },
     nowMs: () => nowMs,
   });
@@ -57,7 +57,7 @@ it('a member that hears nobody is cut off after an election timeout', () => {
   advance(1_000);
   expect(monitor.isCutOff).toBe(false);
   advance(POLL_INTERVAL_MS);
-  expect([monitor.isCutOff, cutOffs]).toEqual([true, 1]);
+  expect([monitor.isCutOff, cutOffCount]).toEqual([true, 1]);
 });
 
 it('a member whose leader died waits for the next one, as long as a majority responds', () => {
@@ -70,15 +70,15 @@ it('a connected member that finds no leader counts as cut off after three electi
   [senders, leader] = [[], 0];
   advance(3_000 + POLL_INTERVAL_MS);
   expect(monitor.isCutOff).toBe(true);
-  expect(why).toContain('no leader was found');
+  expect(cutOffReason).toContain('no leader was found');
 });
 
 it('a member that has not been added reports that it is waiting', () => {
   start(0, 5_000);
   leader = 0;
   advance(3_000 + POLL_INTERVAL_MS);
-  expect([monitor.isCutOff, silent]).toEqual([true, []]);
-  expect(why).toContain('waits to be added');
+  expect([monitor.isCutOff, silentVoters]).toEqual([true, []]);
+  expect(cutOffReason).toContain('waits to be added');
 });
 
 it('a member that is cut off together with its leader notices it', () => {
@@ -87,8 +87,8 @@ it('a member that is cut off together with its leader notices it', () => {
   responders = [2];
   advance(2_000);
   expect(monitor.isCutOff).toBe(true);
-  expect(silent).toEqual([3, 4, 5]);
-  expect(why).toContain('cut off from the majority');
+  expect(silentVoters).toEqual([3, 4, 5]);
+  expect(cutOffReason).toContain('cut off from the majority');
 });
 
 it('a member is no longer cut off as soon as it has a leader', () => {
@@ -96,16 +96,16 @@ it('a member is no longer cut off as soon as it has a leader', () => {
   advance(5_000);
   monitor.onFrameFrom(2);
   leader = 2;
-  expect([monitor.isCutOff, cutOffs]).toEqual([false, 1]);
+  expect([monitor.isCutOff, cutOffCount]).toEqual([false, 1]);
 });
 
 it('after a change of voters, members that were not probed before get an election timeout to respond', () => {
   voters = [1, 3];
   responders = [];
   advance(POLL_INTERVAL_MS + 1_000);
-  expect(cutOffs).toBe(0);
+  expect(cutOffCount).toBe(0);
   advance(POLL_INTERVAL_MS);
-  expect([cutOffs, silent]).toEqual([1, [3]]);
+  expect([cutOffCount, silentVoters]).toEqual([1, [3]]);
 });
 
 it('silence while this process was paused does not count', () => {
@@ -116,7 +116,7 @@ it('silence while this process was paused does not count', () => {
 });
 
 it('a follower in a cluster of three probes nobody while it hears its leader', () => {
-  expect([...probed]).toEqual([]);
+  expect([...probedPeers]).toEqual([]);
 });
 
 it('a member that has just started waits for the others for one proposal timeout', () => {
@@ -128,7 +128,7 @@ it('a member that has just started waits for the others for one proposal timeout
   expect(monitor.isCutOff).toBe(true);
 });
 
-it('a member that finds no leader after its start counts as alone after the time for an election', () => {
+it('a member that finds no leader after its start reports that once an election should have ended', () => {
   start(3, 0);
   [leader, senders, responders] = [0, [], []];
   advance(3_000);
@@ -148,7 +148,7 @@ it('a member that hears a majority gives it time for a second election', () => {
   expect(monitor.isAlone).toBe(true);
 });
 
-it('the only voter does not count as alone while a slow start delays its own election', () => {
+it('the only voter does not report a missing leader while a slow start delays its own election', () => {
   const configuration = { members: [{ id: 1, votes: true }], joint: false, nextMember: 2 };
   let elapsedMs = 0;
   const single = new QuorumMonitor({

@@ -35,7 +35,7 @@ export interface QuorumMonitorOptions {
 export class QuorumMonitor {
   readonly #options: QuorumMonitorOptions;
   readonly #nowMs: () => number;
-  readonly #silenceMs: number;
+  readonly #electionTimeoutMs: number;
   readonly #gracePeriodMs: number;
   readonly #lastHeardMs = new Map<number, number>();
   /** Silence is measured from this time. It is in the future during the grace period after startup. */
@@ -45,7 +45,7 @@ export class QuorumMonitor {
   #hasLeader = false;
   /** When this member last knew a leader. */
   #lastLeaderMs = Number.NEGATIVE_INFINITY;
-  #polledMs: number;
+  #lastPollMs: number;
   #isCutOff = false;
   #timer: NodeJS.Timeout | null = null;
 
@@ -53,10 +53,10 @@ export class QuorumMonitor {
     const { electionTimeoutUs = ELECTION_TIMEOUT_US, proposalTimeoutUs = PROPOSAL_TIMEOUT_US } = options.timing;
     this.#options = options;
     this.#nowMs = options.nowMs ?? (() => performance.now());
-    this.#silenceMs = electionTimeoutUs / 1_000;
+    this.#electionTimeoutMs = electionTimeoutUs / 1_000;
     this.#gracePeriodMs = proposalTimeoutUs / 1_000;
-    this.#polledMs = this.#nowMs();
-    this.#startedMs = this.#polledMs;
+    this.#lastPollMs = this.#nowMs();
+    this.#startedMs = this.#lastPollMs;
     this.#silenceStartMs = this.#startedMs + this.#gracePeriodMs;
   }
 
@@ -78,17 +78,17 @@ export class QuorumMonitor {
       if (leaderlessMs <= this.#gracePeriodMs) return false;
     }
     // While a majority responds, an election may still succeed.
-    const elections = this.#hasHeardMajoritySince(nowMs - this.#silenceMs) ? 2 : 1;
-    return leaderlessMs > elections * TIMEOUTS_WITHOUT_LEADER * this.#silenceMs;
+    const elections = this.#hasHeardMajoritySince(nowMs - this.#electionTimeoutMs) ? 2 : 1;
+    return leaderlessMs > elections * TIMEOUTS_WITHOUT_LEADER * this.#electionTimeoutMs;
   }
 
   /** Called when the log is loaded, which may take long. If `hasPeers`, it polls until `stop` is called. */
   start(hasPeers: boolean): void {
-    this.#polledMs = this.#nowMs();
-    this.#startedMs = this.#polledMs;
+    this.#lastPollMs = this.#nowMs();
+    this.#startedMs = this.#lastPollMs;
     this.#silenceStartMs = this.#startedMs + this.#gracePeriodMs;
     if (!hasPeers) return;
-    this.#timer = setInterval(() => this.poll(), this.#silenceMs / POLLS_PER_TIMEOUT).unref();
+    this.#timer = setInterval(() => this.poll(), this.#electionTimeoutMs / POLLS_PER_TIMEOUT).unref();
   }
 
   stop(): void {
@@ -104,12 +104,12 @@ export class QuorumMonitor {
   poll(): void {
     const nowMs = this.#nowMs();
     // If this process was paused or busy, the peers' frames are still unread, so the silence proves nothing.
-    const wasBusy = nowMs - this.#polledMs > (2 * this.#silenceMs) / POLLS_PER_TIMEOUT;
+    const wasBusy = nowMs - this.#lastPollMs > (2 * this.#electionTimeoutMs) / POLLS_PER_TIMEOUT;
     if (wasBusy && !this.#isCutOff) this.#silenceStartMs = Math.max(this.#silenceStartMs, nowMs);
-    this.#polledMs = nowMs;
+    this.#lastPollMs = nowMs;
     this.#evaluate();
     // Followers hear only from their leader unless they probe the others.
-    if (this.#hearsMajority(nowMs - this.#silenceMs / 2)) return;
+    if (this.#isMajorityPresumedAlive(nowMs - this.#electionTimeoutMs / 2)) return;
     for (const peer of new Set(this.#votingSets.flat())) {
       if (peer !== this.#options.member) this.#options.probe(peer);
     }
@@ -128,10 +128,10 @@ export class QuorumMonitor {
     const leaderlessMs = nowMs - Math.max(this.#lastLeaderMs, this.#silenceStartMs);
     const wasCutOff = this.#isCutOff;
     this.#isCutOff =
-      !this.#hearsMajority(nowMs - this.#silenceMs) || leaderlessMs > TIMEOUTS_WITHOUT_LEADER * this.#silenceMs;
+      !this.#isMajorityPresumedAlive(nowMs - this.#electionTimeoutMs) || leaderlessMs > TIMEOUTS_WITHOUT_LEADER * this.#electionTimeoutMs;
     if (this.#isCutOff && !wasCutOff) {
       const voters = [...new Set(this.#votingSets.flat())];
-      const silent = voters.filter((id) => !this.#hears(id, nowMs - this.#silenceMs));
+      const silent = voters.filter((id) => !this.#hasHeardSince(id, nowMs - this.#electionTimeoutMs));
       this.#options.onCutOff(silent, describeCutOff(voters.length, silent.length));
     }
   }
@@ -140,17 +140,17 @@ export class QuorumMonitor {
     return votingSets(this.#options.status().configuration);
   }
 
-  #hearsMajority(sinceMs: number): boolean {
+  #isMajorityPresumedAlive(sinceMs: number): boolean {
     return this.#silenceStartMs >= sinceMs || this.#hasHeardMajoritySince(sinceMs);
   }
 
   #hasHeardMajoritySince(sinceMs: number): boolean {
-    const isHeard = (id: number): boolean => this.#hears(id, sinceMs);
+    const isHeard = (id: number): boolean => this.#hasHeardSince(id, sinceMs);
     // A member that waits to be added knows no voters.
     return this.#votingSets.every((voters) => voters.length === 0 || 2 * voters.filter(isHeard).length > voters.length);
   }
 
-  #hears(id: number, sinceMs: number): boolean {
+  #hasHeardSince(id: number, sinceMs: number): boolean {
     return id === this.#options.member || (this.#lastHeardMs.get(id) ?? Number.NEGATIVE_INFINITY) >= sinceMs;
   }
 }

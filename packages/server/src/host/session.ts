@@ -18,7 +18,7 @@ export interface SessionToken {
 
 export interface SessionOptions extends CallOptions {
   /**
-   * Retries the previous operation, whose outcome is `unknown`. Pass the same operation again; it is still executed
+   * Retries the previous operation, whose outcome is `isOutcomeUnknown`. Pass the same operation again; it is still executed
    * only once. The first operation of a resumed session may be such a retry, with or without this option.
    */
   readonly retry?: boolean;
@@ -31,7 +31,7 @@ export interface SessionOptions extends CallOptions {
  */
 export type AcceptedDuplicates = 'any' | 'own' | 'none';
 
-type Attempt<Value> = (sequence: number, options: CallOptions, accepted: AcceptedDuplicates) => Promise<Value>;
+type Attempt<Value> = (sequence: number, options: CallOptions, acceptedDuplicates: AcceptedDuplicates) => Promise<Value>;
 
 const DEFAULT_TIMEOUT_MS = 30_000;
 const RETRY_DELAY_MS = 20;
@@ -53,7 +53,7 @@ export function tokenValidator(id: RegExp): Kind {
 /** Numbers the operations of a session and retries each until its outcome is known. It runs one operation at a time. */
 export class Sequence {
   readonly id: string;
-  #settled: number;
+  #settledSequence: number;
   #sequence: number;
   #previousOperations: Promise<unknown> = Promise.resolve();
   #ended = false;
@@ -66,12 +66,12 @@ export class Sequence {
   constructor(token: SessionToken, isNew: boolean) {
     this.#isResumed = !isNew;
     this.id = token.id;
-    this.#settled = token.settled;
+    this.#settledSequence = token.settled;
     this.#sequence = token.settled;
   }
 
   get token(): SessionToken {
-    return { id: this.id, settled: this.#settled };
+    return { id: this.id, settled: this.#settledSequence };
   }
 
   /** Runs `attempt`, with retries. All attempts of one operation have the same sequence number. */
@@ -109,7 +109,7 @@ export class Sequence {
 
   async #runNext<Value>(attempt: Attempt<Value>, { retry = false, ...options }: SessionOptions): Promise<Value> {
     if (this.#isFenced) throw retry ? overtakenError() : sequenceReusedError();
-    const hasPending = this.#sequence > this.#settled;
+    const hasPending = this.#sequence > this.#settledSequence;
     // In a resumed session, the operation to retry may be the previous holder's.
     if (retry && !hasPending && !this.#isResumed)
       throw new PolderError(
@@ -124,8 +124,8 @@ export class Sequence {
       this.#isFenced = !acceptsAnyDuplicate && error instanceof OperationError && error.code === 'SessionMisused';
       throw error;
     });
-    this.#settled = this.#isResumed ? sequence + HANDOVER_STRIDE : sequence;
-    this.#sequence = this.#settled;
+    this.#settledSequence = this.#isResumed ? sequence + HANDOVER_STRIDE : sequence;
+    this.#sequence = this.#settledSequence;
     this.#isResumed = false;
     return value;
   }
@@ -169,21 +169,21 @@ export async function retryUntilSettled<Value>(
   checkArgument(CALL_OPTIONS, options, 'options');
   const { signal, timeoutMs = DEFAULT_TIMEOUT_MS } = options;
   const endMs = performance.now() + timeoutMs;
-  for (let unknown = isRetry; ; ) {
+  for (let isOutcomeUnknown = isRetry; ; ) {
     const remainingMs = Math.ceil(endMs - performance.now());
     try {
       return await attempt(
         { timeoutMs: Math.max(1, remainingMs), ...(signal === undefined ? {} : { signal }) },
-        unknown,
+        isOutcomeUnknown,
       );
     } catch (error) {
       if (!(error instanceof OperationError) || error.code === 'SessionMisused') throw error;
-      unknown ||= error.outcome === 'unknown';
+      isOutcomeUnknown ||= error.outcome === 'unknown';
       const isTimedOut = performance.now() + RETRY_DELAY_MS >= endMs;
-      if (!RETRYABLE_CODES.has(error.code) || isTimedOut) throw unknown ? asUnknown(error, signal) : error;
+      if (!RETRYABLE_CODES.has(error.code) || isTimedOut) throw isOutcomeUnknown ? asUnknown(error, signal) : error;
     }
     await sleep(RETRY_DELAY_MS, undefined, { ...(signal === undefined ? {} : { signal }) }).catch(() => {
-      if (signal !== undefined) throw unknown ? abortError(signal, true) : abortError(signal, false);
+      if (signal !== undefined) throw isOutcomeUnknown ? abortError(signal, true) : abortError(signal, false);
     });
   }
 }

@@ -5,14 +5,14 @@ import { type CallOptions, timerMs } from './calls.ts';
 
 type Condition = (status: DriverStatus) => boolean;
 
-interface Watcher {
+interface Waiter {
   readonly isOver: Condition;
   /** `isStopped` is true if the member stopped before the condition held. */
   readonly settle: (isStopped: boolean) => void;
 }
 
 export class StatusWaiters {
-  readonly #watchers = new Set<Watcher>();
+  readonly #waiters = new Set<Waiter>();
 
   /** Resolves when the condition holds. Throws `Timeout`, `Aborted`, or `Unknown` if the member stops meanwhile. */
   async until(isOver: Condition, status: DriverStatus, { signal, timeoutMs }: CallOptions): Promise<void> {
@@ -23,28 +23,28 @@ export class StatusWaiters {
     ]);
     await new Promise<void>((resolve, reject) => {
       const onAbort = (): void => {
-        this.#watchers.delete(watcher);
+        this.#waiters.delete(waiter);
         reject(signal?.aborted === true ? abortError(signal, true) : timeoutError());
       };
-      const watcher: Watcher = {
+      const waiter: Waiter = {
         isOver,
         settle: (isStopped) => {
-          this.#watchers.delete(watcher);
+          this.#waiters.delete(waiter);
           combinedSignal.removeEventListener('abort', onAbort);
           if (isStopped) reject(stoppedInFlightError(null));
           else resolve();
         },
       };
       combinedSignal.addEventListener('abort', onAbort, { once: true });
-      this.#watchers.add(watcher);
+      this.#waiters.add(waiter);
     });
   }
 
   observe(status: DriverStatus): void {
-    for (const watcher of this.#watchers) if (watcher.isOver(status)) watcher.settle(false);
+    for (const waiter of this.#waiters) if (waiter.isOver(status)) waiter.settle(false);
   }
 
   stop(): void {
-    for (const watcher of this.#watchers) watcher.settle(true);
+    for (const waiter of this.#waiters) waiter.settle(true);
   }
 }

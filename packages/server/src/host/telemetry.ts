@@ -122,9 +122,9 @@ export class MemberTelemetry {
     if (transport === null) return;
     const { counters } = transport;
     const traffic = transport.traffic();
-    const idOf = (member: number): string => this.#options.idOf(member).toString(16);
+    const formatEtcdId = (member: number): string => this.#options.idOf(member).toString(16);
     const seriesByPeer = (label: 'To' | 'From', value: (peer: PeerTraffic) => number) =>
-      traffic.map((peer) => [{ [label]: idOf(peer.peer) }, value(peer)] as const);
+      traffic.map((peer) => [{ [label]: formatEtcdId(peer.peer) }, value(peer)] as const);
     out.counter(
       'etcd_network_peer_sent_bytes_total',
       'Bytes sent to a peer.',
@@ -140,16 +140,16 @@ export class MemberTelemetry {
       'Frames dropped because a peer was disconnected or too slow.',
       seriesByPeer('To', ({ sendFailures }) => sendFailures),
     );
-    const local = idOf(this.#options.member);
+    const local = formatEtcdId(this.#options.member);
     out.gauge(
       'etcd_network_active_peers',
       'Whether a peer is connected.',
-      traffic.map(({ peer, reachable }) => [{ Local: local, Remote: idOf(peer) }, reachable ? 1 : 0] as const),
+      traffic.map(({ peer, reachable }) => [{ Local: local, Remote: formatEtcdId(peer) }, reachable ? 1 : 0] as const),
     );
     out.histogram(
       'etcd_network_peer_round_trip_time_seconds',
       'Time to open a TCP connection to a peer.',
-      this.#probe.seconds.map(([peer, seconds]) => [{ To: idOf(peer) }, seconds] as const),
+      this.#probe.seconds.map(([peer, seconds]) => [{ To: formatEtcdId(peer) }, seconds] as const),
     );
     out.counter('polder_peer_connections_lost_total', 'Connections to peers that broke.', counters.connectionsLost);
     out.counter(

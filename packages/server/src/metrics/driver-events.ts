@@ -27,14 +27,14 @@ export class DriverEvents {
     receivedBytes: 0,
   };
   /** Outgoing transfers, by peer. */
-  readonly #sending = new Map<number, Transfer>();
-  #receiving: Transfer | null = null;
+  readonly #outgoingTransfers = new Map<number, Transfer>();
+  #incomingTransfer: Transfer | null = null;
 
   constructor(logger: Pick<Logger, 'info' | 'warn' | 'error'>) {
     this.#logger = logger;
   }
 
-  record(event: DriverEvent, nameOf: (member: number) => string): void {
+  record(event: DriverEvent, getMemberName: (member: number) => string): void {
     switch (event.type) {
       case 'diskStalled':
         this.#counts.stalls++;
@@ -57,15 +57,15 @@ export class DriverEvents {
           'the store was missing, and is rebuilt from the log; check the disk',
         );
       case 'chunkSent':
-        return this.#onChunkSent(event, nameOf);
+        return this.#onChunkSent(event, getMemberName);
       case 'sendingEnded':
-        return this.#onSendingEnded(event.to, nameOf);
+        return this.#onSendingEnded(event.to, getMemberName);
       case 'chunkReceived':
         return this.#onChunkReceived(event);
       case 'snapshotInstalled':
         this.#counts.installed++;
-        this.#logger.info(summarize(this.#receiving ?? newTransfer(event.index)), 'installed a snapshot');
-        this.#receiving = null;
+        this.#logger.info(summarize(this.#incomingTransfer ?? newTransfer(event.index)), 'installed a snapshot');
+        this.#incomingTransfer = null;
     }
   }
 
@@ -80,35 +80,35 @@ export class DriverEvents {
       );
   }
 
-  #onChunkSent({ to, index, bytes, isLast }: EventOf<'chunkSent'>, nameOf: (member: number) => string): void {
-    let transfer = this.#sending.get(to);
+  #onChunkSent({ to, index, bytes, isLast }: EventOf<'chunkSent'>, getMemberName: (member: number) => string): void {
+    let transfer = this.#outgoingTransfers.get(to);
     if (transfer === undefined || index > transfer.index) {
       transfer = newTransfer(index);
-      this.#sending.set(to, transfer);
-      this.#logger.info({ peer: nameOf(to), index }, 'sending a snapshot');
+      this.#outgoingTransfers.set(to, transfer);
+      this.#logger.info({ peer: getMemberName(to), index }, 'sending a snapshot');
     }
     transfer.bytes += bytes;
     transfer.isComplete ||= isLast;
     this.#counts.sentBytes += bytes;
   }
 
-  #onSendingEnded(to: number, nameOf: (member: number) => string): void {
-    const transfer = this.#sending.get(to);
+  #onSendingEnded(to: number, getMemberName: (member: number) => string): void {
+    const transfer = this.#outgoingTransfers.get(to);
     if (transfer === undefined) return;
-    this.#sending.delete(to);
+    this.#outgoingTransfers.delete(to);
     this.#counts[transfer.isComplete ? 'sent' : 'abandoned']++;
     this.#logger.info(
-      { peer: nameOf(to), ...summarize(transfer) },
+      { peer: getMemberName(to), ...summarize(transfer) },
       transfer.isComplete ? 'sent a snapshot' : 'abandoned a snapshot',
     );
   }
 
   #onChunkReceived({ index, bytes }: EventOf<'chunkReceived'>): void {
-    if (this.#receiving?.index !== index) {
-      this.#receiving = newTransfer(index);
+    if (this.#incomingTransfer?.index !== index) {
+      this.#incomingTransfer = newTransfer(index);
       this.#logger.info({ index }, 'receiving a snapshot');
     }
-    this.#receiving.bytes += bytes;
+    this.#incomingTransfer.bytes += bytes;
     this.#counts.receivedBytes += bytes;
   }
 
@@ -119,7 +119,7 @@ export class DriverEvents {
     out.gauge('polder_store_repairing', 'Whether this member is replacing its damaged data.', isRepairing ? 1 : 0);
     out.counter('polder_store_damages_total', 'Times that this member has found its data damaged.', damages);
     out.counter('polder_store_repairs_total', 'Completed repairs.', repairs);
-    out.gauge('polder_snapshots_sending', 'Snapshots that are being sent to peers.', this.#sending.size);
+    out.gauge('polder_snapshots_sending', 'Snapshots that are being sent to peers.', this.#outgoingTransfers.size);
     out.counter('polder_snapshots_sent_total', 'Snapshots that were sent to their end.', sent);
     out.counter('polder_snapshots_abandoned_total', 'Transfers that ended before the last chunk.', abandoned);
     out.counter('polder_snapshots_installed_total', 'Snapshots of a leader that replaced the state.', installed);

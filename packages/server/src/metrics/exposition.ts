@@ -14,11 +14,11 @@ export class Exposition {
   readonly #writer = new PrometheusWriter();
 
   gauge(name: string, help: string, value: number | readonly (readonly [Labels, number])[]): void {
-    this.#values(name, 'gauge', help, value);
+    this.#writeSamples(name, 'gauge', help, value);
   }
 
   counter(name: string, help: string, value: number | readonly (readonly [Labels, number])[]): void {
-    this.#values(name, 'counter', help, value);
+    this.#writeSamples(name, 'counter', help, value);
   }
 
   histogram(name: string, help: string, value: Histogram | readonly (readonly [Labels, Histogram])[]): void {
@@ -37,7 +37,7 @@ export class Exposition {
     return this.#writer.toString();
   }
 
-  #values(
+  #writeSamples(
     name: string,
     type: 'counter' | 'gauge',
     help: string,

@@ -66,14 +66,14 @@ export class MethodMetrics {
 /** Counts calls by method. Unknown methods share one counter, so that clients cannot inflate the number of series. */
 export class GrpcMetrics {
   readonly #methods: ReadonlyMap<string, MethodMetrics>;
-  readonly #unknown = new MethodMetrics('unary');
+  readonly #unknownMethods = new MethodMetrics('unary');
 
   constructor(methods: ReadonlyMap<string, { readonly type: MethodType }>) {
     this.#methods = new Map([...methods].map(([path, { type }]) => [path, new MethodMetrics(type)]));
   }
 
   of(path: string): MethodMetrics {
-    return this.#methods.get(path) ?? this.#unknown;
+    return this.#methods.get(path) ?? this.#unknownMethods;
   }
 
   write(out: Exposition): void {
@@ -105,7 +105,7 @@ export class GrpcMetrics {
       'Duration of calls, from their headers to their status.',
       methods.map(({ labels, method }) => [labels, method.seconds] as const),
     );
-    const all = [...this.#methods.values(), this.#unknown];
+    const all = [...this.#methods.values(), this.#unknownMethods];
     const sum = (value: (method: MethodMetrics) => number): number =>
       all.reduce((total, method) => total + value(method), 0);
     out.counter(
@@ -118,7 +118,7 @@ export class GrpcMetrics {
       'Bytes of messages sent to clients.',
       sum(({ sentBytes }) => sentBytes),
     );
-    out.counter('polder_grpc_unknown_calls_total', 'Calls of unsupported methods.', this.#unknown.started);
+    out.counter('polder_grpc_unknown_calls_total', 'Calls of unsupported methods.', this.#unknownMethods.started);
   }
 }
 

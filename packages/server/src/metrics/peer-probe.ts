@@ -17,7 +17,7 @@ export interface ProbedPeer {
  */
 export class PeerProbe {
   readonly #peers: () => readonly ProbedPeer[];
-  #seconds = new Map<number, Histogram>();
+  #roundTripHistograms = new Map<number, Histogram>();
   readonly #nowUs: () => number;
   readonly #timer: NodeJS.Timeout;
   #stopped = false;
@@ -30,7 +30,7 @@ export class PeerProbe {
 
   /** Histograms of round-trip times, by peer id. */
   get seconds(): readonly (readonly [number, Histogram])[] {
-    return [...this.#seconds];
+    return [...this.#roundTripHistograms];
   }
 
   /** Measures the round trip to each peer once. */
@@ -38,11 +38,11 @@ export class PeerProbe {
     if (this.#stopped) return;
     const seconds = new Map<number, Histogram>();
     for (const peer of this.#peers()) {
-      const histogram = this.#seconds.get(peer.id) ?? new Histogram(ROUND_TRIP_SECONDS);
+      const histogram = this.#roundTripHistograms.get(peer.id) ?? new Histogram(ROUND_TRIP_SECONDS);
       seconds.set(peer.id, histogram);
       this.#measure(peer, histogram);
     }
-    this.#seconds = seconds;
+    this.#roundTripHistograms = seconds;
   }
 
   stop(): void {

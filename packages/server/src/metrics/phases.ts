@@ -21,7 +21,7 @@ export interface ProposalTimes {
 
 /**
  * Returns the times of a proposal's phases in order. `durable` and `replicated` may come in either order, because a
- * leader writes to its disk and to the network in parallel (dissertation §10.2.1).
+ * leader writes to its disk and to the network in parallel (Raft dissertation §10.2.1).
  */
 export function computePhaseTimes(proposal: ProposalTimes, progress: Progress): PhaseTime[] {
   const { id, index, receivedUs, appliedUs, answeredUs } = proposal;
@@ -37,7 +37,7 @@ export function computePhaseTimes(proposal: ProposalTimes, progress: Progress): 
   const phaseTimes: PhaseTime[] = [];
   for (const phase of PHASES) {
     const timeUs = times[phase];
-    // Clamp the time to the request's duration, because a watermark merges updates that are close together.
+    // `Progress` keeps one timestamp for several nearby updates, so a time may fall outside the request. Clamp it.
     if (timeUs !== null) phaseTimes.push({ phase, timeUs: Math.min(Math.max(timeUs, receivedUs), answeredUs) });
   }
   return phaseTimes.sort((a, b) => a.timeUs - b.timeUs);

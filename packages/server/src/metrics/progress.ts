@@ -10,7 +10,10 @@ export interface ProgressOptions {
   readonly configuration: () => Configuration;
 }
 
-/** Records when this member's log reached each position, for each phase. */
+/**
+ * Records when this member's log reached each position, for each phase of a proposal. Each phase has a `Watermark`,
+ * which maps a position to the time at which it was reached.
+ */
 export class Progress implements DriverObserver<RaftMessage | PaxosMessage> {
   /** Keyed by the driver's proposal id. The other phases use the log index. */
   readonly proposed = new Watermark();
@@ -23,7 +26,7 @@ export class Progress implements DriverObserver<RaftMessage | PaxosMessage> {
   slowApplies = 0;
   readonly #options: ProgressOptions;
   /** Highest index that each peer has acknowledged in `#term`. */
-  #matches = new Map<number, number>();
+  #matchIndexes = new Map<number, number>();
   #term = 0;
   #appendedIndex = 0;
   #writingIndex = 0;
@@ -44,16 +47,16 @@ export class Progress implements DriverObserver<RaftMessage | PaxosMessage> {
 
   /** Returns the highest index that a peer has acknowledged to this member as the leader of `term`. */
   confirmedBy(peer: number, term: number): number {
-    return term === this.#term ? (this.#matches.get(peer) ?? 0) : 0;
+    return term === this.#term ? (this.#matchIndexes.get(peer) ?? 0) : 0;
   }
 
   #onAcknowledged(from: number, term: number, index: number): void {
     if (term !== this.#term) {
       this.#term = term;
-      this.#matches = new Map();
+      this.#matchIndexes = new Map();
     }
-    if (index <= (this.#matches.get(from) ?? 0)) return;
-    this.#matches.set(from, index);
+    if (index <= (this.#matchIndexes.get(from) ?? 0)) return;
+    this.#matchIndexes.set(from, index);
     this.#advanceReplicated();
   }
 
@@ -96,13 +99,13 @@ export class Progress implements DriverObserver<RaftMessage | PaxosMessage> {
     const { members, joint } = this.#options.configuration();
     const voters = members.filter(({ votes }) => votes).map(({ id }) => id);
     const oldVoters = joint ? members.filter(({ voted }) => voted).map(({ id }) => id) : voters;
-    const index = Math.min(this.#storedByMajority(voters), this.#storedByMajority(oldVoters));
+    const index = Math.min(this.#majorityMatchIndex(voters), this.#majorityMatchIndex(oldVoters));
     this.replicated.reach(index, this.#options.nowUs());
   }
 
-  #storedByMajority(voters: readonly number[]): number {
+  #majorityMatchIndex(voters: readonly number[]): number {
     const { member } = this.#options;
-    const matches = voters.map((voter) => (voter === member ? this.#appendedIndex : (this.#matches.get(voter) ?? 0)));
+    const matches = voters.map((voter) => (voter === member ? this.#appendedIndex : (this.#matchIndexes.get(voter) ?? 0)));
     matches.sort((a, b) => b - a);
     return matches[Math.floor(voters.length / 2)] ?? 0;
   }

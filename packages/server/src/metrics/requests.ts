@@ -27,7 +27,7 @@ export interface RequestsOptions {
   readonly slowRequestMs: number;
 }
 
-interface Pending {
+interface PendingRequest {
   readonly kind: RequestKind;
   readonly receivedUs: number;
   readonly span: ProposalSpan | null;
@@ -47,13 +47,13 @@ export class RequestMetrics {
   readonly failed: Record<RequestKind, number> = { proposal: 0, read: 0 };
   readonly waiting: Record<RequestKind, number> = { proposal: 0, read: 0 };
   readonly #options: RequestsOptions;
-  readonly #slowUs: number;
+  readonly #slowThresholdUs: number;
   readonly #slowLog: SlowLog;
-  readonly #pending = new PendingMap<number, Pending>();
+  readonly #pending = new PendingMap<number, PendingRequest>();
 
   constructor(options: RequestsOptions) {
     this.#options = options;
-    this.#slowUs = options.slowRequestMs * 1_000;
+    this.#slowThresholdUs = options.slowRequestMs * 1_000;
     this.#slowLog = new SlowLog(options.logger, options.nowUs);
   }
 
@@ -97,12 +97,12 @@ export class RequestMetrics {
     this.waiting[kind]--;
     if (outcome.reason !== null) this.failed[kind]++;
     this.seconds[kind].observe((endedUs - receivedUs) / 1e6);
-    if (span === null && endedUs - receivedUs < this.#slowUs) return;
+    if (span === null && endedUs - receivedUs < this.#slowThresholdUs) return;
     // The response is sent after the driver's tick, so measure when the tick is over.
     queueMicrotask(() => this.#report(id, pending, outcome, endedUs));
   }
 
-  #report(id: number, pending: Pending, { index, reason }: Outcome, endedUs: number): void {
+  #report(id: number, pending: PendingRequest, { index, reason }: Outcome, endedUs: number): void {
     const { progress, nowUs, status, member } = this.#options;
     const { kind, receivedUs, span } = pending;
     const answeredUs = nowUs();
@@ -111,7 +111,7 @@ export class RequestMetrics {
     const times = { id, index: isProposal ? index : 0, receivedUs, appliedUs: endedUs, answeredUs };
     const moments = computePhaseTimes(times, progress);
     if (span !== null) endProposalSpan(span, { member, index, term, leads: role === 'leader', reason, moments });
-    if (answeredUs - receivedUs < this.#slowUs) return;
+    if (answeredUs - receivedUs < this.#slowThresholdUs) return;
     this.#slowLog.write({
       kind,
       outcome: reason ?? 'done',

@@ -23,8 +23,8 @@ export class SlowLog {
   readonly #logger: Pick<Logger, 'warn'>;
   readonly #nowUs: () => number;
   #secondStartedUs = Number.NEGATIVE_INFINITY;
-  #lines = 0;
-  #suppressed = 0;
+  #linesThisSecond = 0;
+  #suppressedLines = 0;
 
   constructor(logger: Pick<Logger, 'warn'>, nowUs: () => number) {
     this.#logger = logger;
@@ -35,15 +35,15 @@ export class SlowLog {
     const nowUs = this.#nowUs();
     if (nowUs - this.#secondStartedUs >= 1_000_000) {
       this.#secondStartedUs = nowUs;
-      this.#lines = 0;
+      this.#linesThisSecond = 0;
     }
-    if (this.#lines >= LINES_PER_SECOND) {
-      this.#suppressed++;
+    if (this.#linesThisSecond >= LINES_PER_SECOND) {
+      this.#suppressedLines++;
       return;
     }
-    this.#lines++;
-    const suppressed = this.#suppressed;
-    this.#suppressed = 0;
+    this.#linesThisSecond++;
+    const suppressed = this.#suppressedLines;
+    this.#suppressedLines = 0;
     this.#logger.warn(suppressed === 0 ? request : { ...request, suppressed }, 'slow request');
   }
 }

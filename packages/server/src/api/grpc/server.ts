@@ -125,11 +125,11 @@ class Call implements StreamReader {
   readonly #startedMs = performance.now();
   #timer: NodeJS.Timeout | null = null;
   #timeoutMs: number | null = null;
-  #ended = false;
-  #onEnded: () => void = () => undefined;
+  #isSettled = false;
+  #onSettled: () => void = () => undefined;
   #onMessage: (message: Uint8Array) => void = () => undefined;
-  #onRequestEnd: () => void = () => undefined;
-  #onClosed: () => void = () => undefined;
+  #onHalfClose: () => void = () => undefined;
+  #onStreamClosed: () => void = () => undefined;
   #onDrained: () => void = () => undefined;
 
   constructor(stream: ServerStream, meter: CallMeter, onBug: (error: unknown) => void, maxMessageBytes: number) {
@@ -149,14 +149,14 @@ class Call implements StreamReader {
   }
 
   onClose(): void {
-    this.#onClosed();
-    if (this.#ended) return;
+    this.#onStreamClosed();
+    if (this.#isSettled) return;
     this.#settle(GrpcCode.cancelled);
     this.#abort.abort(CANCELLED);
   }
 
   onData(chunk: Uint8Array): void {
-    if (this.#ended) return;
+    if (this.#isSettled) return;
     try {
       for (const message of this.#frames.push(chunk)) {
         this.#meter.onReceived(message.length);
@@ -168,10 +168,10 @@ class Call implements StreamReader {
   }
 
   onEnd(): void {
-    if (this.#ended) return;
+    if (this.#isSettled) return;
     try {
       this.#frames.end();
-      this.#onRequestEnd();
+      this.#onHalfClose();
     } catch (error) {
       this.fail(error);
     }
@@ -196,7 +196,7 @@ class Call implements StreamReader {
 
   /** Ends the call because its deadline has passed. */
   endLate(): void {
-    if (this.#ended) return;
+    if (this.#isSettled) return;
     this.fail(DEADLINE_EXCEEDED);
     this.#abort.abort(DEADLINE_EXCEEDED);
   }
@@ -206,7 +206,7 @@ class Call implements StreamReader {
     let request: Uint8Array | null = null;
     const backlog = Backlog.of(this.#stream.connection);
     const begin = (): void => {
-      if (this.#ended || request === null) return;
+      if (this.#isSettled || request === null) return;
       try {
         const response = handle(request, this.#abort.signal, this.#timeoutMs, headers);
         if (!(response instanceof Promise)) return this.#respond(response, backlog, entry);
@@ -222,12 +222,12 @@ class Call implements StreamReader {
       }
     };
     const entry: BacklogEntry = { path: this.#path, begin, bytes: 0 };
-    this.#onClosed = () => backlog.leave(entry);
+    this.#onStreamClosed = () => backlog.leave(entry);
     this.#onMessage = (message) => {
       if (request !== null) throw new GrpcError(GrpcCode.internal, 'grpc: a unary call carries one message');
       request = message;
     };
-    this.#onRequestEnd = () => {
+    this.#onHalfClose = () => {
       if (request === null) throw new GrpcError(GrpcCode.internal, 'grpc: a unary call carries one message');
       backlog.enter(entry);
     };
@@ -238,27 +238,28 @@ class Call implements StreamReader {
     const stream = this.#stream;
     stream.respond(RESPONSE_HEADERS);
     let handler: DuplexHandler;
-    const mayRead = { client: true, handler: true };
-    const updateReading = (): void => (mayRead.client && mayRead.handler ? stream.resume() : stream.pause());
+    // The server reads only while the client keeps up with its responses, and the handler has not paused the stream.
+    const readConditions = { client: true, handler: true };
+    const updateReading = (): void => (readConditions.client && readConditions.handler ? stream.resume() : stream.pause());
     const send = (message: Uint8Array, rest?: Uint8Array): boolean => {
-      if (this.#ended) return false;
+      if (this.#isSettled) return false;
       this.#meter.onSent(message.length + (rest?.length ?? 0));
       const canWrite = stream.write(frameMessage(message, rest));
       // Backpressure: a client that does not read its responses cannot send more requests on this stream.
       if (!canWrite) {
-        mayRead.client = false;
+        readConditions.client = false;
         updateReading();
       }
       return canWrite;
     };
     const end = (): void => {
-      if (this.#ended) return;
+      if (this.#isSettled) return;
       this.#settle(GrpcCode.ok);
       stream.end(OK_TRAILERS);
     };
     try {
       const receive = (shouldRead: boolean): void => {
-        mayRead.handler = shouldRead;
+        readConditions.handler = shouldRead;
         updateReading();
       };
       handler = open({ metadata: stream.headers, send, receive, fail: (error) => this.fail(error), end });
@@ -267,19 +268,19 @@ class Call implements StreamReader {
       return;
     }
     this.#onDrained = () => {
-      mayRead.client = true;
+      readConditions.client = true;
       updateReading();
       handler.onDrain?.();
     };
-    this.#onEnded = () => handler.onClose?.();
+    this.#onSettled = () => handler.onClose?.();
     this.#onMessage = (message) => handler.onMessage(message);
-    this.#onRequestEnd = () => (handler.onEnd === undefined ? end() : handler.onEnd());
+    this.#onHalfClose = () => (handler.onEnd === undefined ? end() : handler.onEnd());
     stream.read(this);
   }
 
   /** Ends the call with the error's status. Does nothing if the call has already ended. */
   fail(error: unknown): void {
-    if (this.#ended) return;
+    if (this.#isSettled) return;
     const knownStatus = finalStatus(this.#path, error);
     const status = knownStatus ?? new GrpcError(GrpcCode.internal, 'internal error', { cause: error });
     this.#settle(status.code);
@@ -296,7 +297,7 @@ class Call implements StreamReader {
   }
 
   #respond(message: Uint8Array, backlog: Backlog, entry: BacklogEntry): void {
-    if (this.#ended) return;
+    if (this.#isSettled) return;
     this.#settle(GrpcCode.ok);
     this.#meter.onSent(message.length);
     this.#stream.respond(RESPONSE_HEADERS);
@@ -307,20 +308,20 @@ class Call implements StreamReader {
 
   /** Streams a long response at the client's pace. */
   async #respondInChunks(response: LongResponse, backlog: Backlog, entry: BacklogEntry): Promise<void> {
-    if (this.#ended) return response.close();
-    this.#onEnded = () => response.close();
+    if (this.#isSettled) return response.close();
+    this.#onSettled = () => response.close();
     try {
       this.#meter.onSent(response.length);
       this.#stream.respond(RESPONSE_HEADERS);
       this.#stream.write(encodeMessagePrefix(response));
       backlog.onResponse(entry, response.heldBytes);
-      for (let piece = await response.next(); piece !== null && !this.#ended; piece = await response.next()) {
+      for (let piece = await response.next(); piece !== null && !this.#isSettled; piece = await response.next()) {
         if (this.#stream.write(piece) || (await this.#waitForDrain())) continue;
         // Do not reset with CANCEL: clients map it to the status CANCELLED, after which etcd's Go client retries a
         // write.
         return this.#stream.reset(ErrorCode.internal);
       }
-      if (this.#ended) return;
+      if (this.#isSettled) return;
       this.#settle(GrpcCode.ok);
       this.#stream.end(OK_TRAILERS);
     } catch (error) {
@@ -331,16 +332,16 @@ class Call implements StreamReader {
   /** Resolves with true when the stream drains or closes, and with false if the client stalls. */
   #waitForDrain(): Promise<boolean> {
     return new Promise((resolve) => {
-      const onClosed = this.#onClosed;
+      const onClosed = this.#onStreamClosed;
       const settle = (hasDrained: boolean): void => {
         clearTimeout(timer);
         this.#onDrained = () => undefined;
-        this.#onClosed = onClosed;
+        this.#onStreamClosed = onClosed;
         resolve(hasDrained);
       };
       const timer = setTimeout(() => settle(false), STALL_MS);
       this.#onDrained = () => settle(true);
-      this.#onClosed = () => {
+      this.#onStreamClosed = () => {
         settle(true);
         onClosed();
       };
@@ -348,11 +349,11 @@ class Call implements StreamReader {
   }
 
   #settle(code: number): void {
-    if (this.#ended) return;
-    this.#ended = true;
+    if (this.#isSettled) return;
+    this.#isSettled = true;
     this.#meter.onEnded(code, (performance.now() - this.#startedMs) / 1_000);
     if (this.#timer !== null) clearTimeout(this.#timer);
-    this.#onEnded();
+    this.#onSettled();
   }
 }
 
@@ -388,8 +389,8 @@ function unzip(message: Uint8Array, maxOutputLength: number): Uint8Array {
     const bytes = process.getBuiltinModule('node:zlib').gunzipSync(message, { maxOutputLength });
     return new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   } catch (cause) {
-    const isLarge = Object(cause).code === 'ERR_BUFFER_TOO_LARGE';
-    throw isLarge
+    const isTooLarge = Object(cause).code === 'ERR_BUFFER_TOO_LARGE';
+    throw isTooLarge
       ? new GrpcError(
           GrpcCode.resourceExhausted,
           `grpc: received message after decompression larger than max ${maxOutputLength}`,

@@ -137,7 +137,7 @@ async function route(request: HttpRequest, response: HttpResponse, context: Rout
 /** Some clients of the JSON gateway choose their paths by this version. */
 const VERSIONS = JSON.stringify({ etcdserver: ETCD_VERSION, etcdcluster: '3.5.0' });
 
-/** Paths that need no authentication, because supervisors cannot wait for a quorum. */
+/** Paths that need no authentication. Authentication needs a quorum, and health probes must work without one. */
 export const OPEN_PATHS: readonly string[] = ['/health', ...PROBE_PATHS, '/metrics', '/version'];
 
 const KNOWN_PATHS = new Set([

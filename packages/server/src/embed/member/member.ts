@@ -32,7 +32,7 @@ import {
   type Placement,
   resolveBindAddress,
   resolveOptions,
-  schemeOf,
+  getUrlScheme,
 } from '../../host/options.ts';
 import type { SessionToken } from '../../host/session.ts';
 import type { Exposition, MetricSource } from '../../metrics/exposition.ts';
@@ -430,5 +430,5 @@ async function listen(
   });
   host.onClose(() => listener.close(), true);
   if (self.clientPort === 0) host.clusterMembers.servesClientsOn(listener.port);
-  return `${schemeOf(certificates.clients)}://${hostAndPort(address, self.clientPort === 0 ? listener.port : self.clientPort)}`;
+  return `${getUrlScheme(certificates.clients)}://${hostAndPort(address, self.clientPort === 0 ? listener.port : self.clientPort)}`;
 }

@@ -1,6 +1,6 @@
 /**
  * The dedup table of user sessions: each session's last command and its result. It is part of the replicated state and
- * depends only on the log, so all members decide alike. Sessions never expire by time (rule R21).
+ * depends only on the log, so all members decide alike. Sessions never expire by time (R21 in the zoo).
  */
 import type { ByteReader, ByteWriter, Entry } from '@polder/core';
 
@@ -23,7 +23,7 @@ interface SessionRecord {
   /** The process that proposed the command, or null if the snapshot did not record it. */
   readonly by: Origin | null;
   /**
-   * Whether the proposer (`by`) is part of the replicated state, and so the same on all members. This is true for
+   * Whether the proposer is part of the replicated state, and so the same on all members. This is true for
    * commands executed after the cluster agreed on a state-machine version.
    */
   readonly isByState: boolean;
@@ -58,10 +58,10 @@ export class SessionRecords {
     this.#records.delete(id);
   }
 
-  /** Returns whether a process other than `by` has executed a command after sequence number `settled`. */
-  isContinued(id: number, settled: number, by: Origin): boolean {
+  /** Returns whether any process but the given one has executed a command after `afterSequence`. */
+  isContinued(id: number, afterSequence: number, by: Origin): boolean {
     const record = this.#records.get(id);
-    if (record === undefined || record.sequence <= settled) return false;
+    if (record === undefined || record.sequence <= afterSequence) return false;
     return record.isByState && !isSameProcess(record.by, by);
   }
 
@@ -74,10 +74,10 @@ export class SessionRecords {
     return { type: 'repeat', result: record.result, by: record.by };
   }
 
-  keep(id: number, done: Pick<SessionRecord, 'sequence' | 'checksum' | 'by' | 'isByState'>, result: Uint8Array): void {
+  keep(id: number, command: Pick<SessionRecord, 'sequence' | 'checksum' | 'by' | 'isByState'>, result: Uint8Array): void {
     this.end(id);
     const cached = result.length <= MAX_CACHED_RESULT_BYTES ? result : null;
-    this.#records.set(id, { ...done, result: cached });
+    this.#records.set(id, { ...command, result: cached });
     this.#cachedBytes += cached?.length ?? 0;
     for (const [oldest, record] of this.#records) {
       if (this.#cachedBytes <= MAX_CACHED_BYTES) break;

@@ -1,11 +1,11 @@
 /**
- * Decides which peers may talk to this member. Members greet each other with the kind of their state, the newest
- * state-machine version that they support (core's consensus/rules-version.ts), and their cluster id
- * (consensus/cluster-identity.ts). Until a peer is known, no frames are exchanged with it:
+ * Decides which peers may talk to this member. Each member sends a greeting: a frame with the kind of its state, the
+ * newest state-machine version that it supports (core's consensus/rules-version.ts), and its cluster id
+ * (consensus/cluster-identity.ts). No frames are exchanged with a peer until one of three things happens.
  *
- * unknown ── it greets ──► known ──► accepted or rejected
- * unknown ── it responds to a relay probe ──► first release, which has no greetings: state-machine version 0
- * unknown ── neither, for a while ──► earlier version: rejected
+ * If the peer sends a greeting, it is accepted or rejected on that basis. If it responds to `LEGACY_PROBE` instead, it
+ * runs Polder's first release, which has no greetings and supports state-machine version 0. If it does neither for a
+ * while, it is older still, and is rejected.
  */
 import { randomInt } from 'node:crypto';
 import {
@@ -132,7 +132,7 @@ export class Admission implements RulesPeers {
   #transport: Transport | null = null;
   #ownReplacement: OwnReplacement | null = null;
   /** The cluster id that this member sent in its last greetings. */
-  #greetedCluster = 0;
+  #lastGreetedClusterId = 0;
 
   constructor(options: AdmissionOptions) {
     this.#options = options;
@@ -151,7 +151,7 @@ export class Admission implements RulesPeers {
         for (const peer of transport.reachable()) this.#greet(peer);
       },
       send: (to, frame, channel) => {
-        if (this.#cluster !== this.#greetedCluster) this.#greetAgain(transport);
+        if (this.#clusterId !== this.#lastGreetedClusterId) this.#greetAgain(transport);
         if (this.#isAdmitted(to)) transport.send(to, frame, channel);
       },
       ask: async (address, timeoutMs) => {
@@ -179,7 +179,7 @@ export class Admission implements RulesPeers {
     return this.#peers.get(peer)?.greeting?.cluster !== undefined;
   }
 
-  get #cluster(): number {
+  get #clusterId(): number {
     return this.#options.cluster?.() ?? 0;
   }
 
@@ -197,7 +197,7 @@ export class Admission implements RulesPeers {
 
   /** Greets all peers again, with this member's current cluster id. */
   #greetAgain(transport: Transport): void {
-    this.#greetedCluster = this.#cluster;
+    this.#lastGreetedClusterId = this.#clusterId;
     for (const peer of transport.reachable()) this.#greet(peer);
   }
 
@@ -252,7 +252,7 @@ export class Admission implements RulesPeers {
     const { skips = [] } = this.#options;
     writer.varint(skips.length);
     for (const index of skips) writer.varint(index);
-    writer.varint(this.#cluster);
+    writer.varint(this.#clusterId);
     writer.varint(this.#incarnation);
     writer.varint(this.#ownReplacement?.appliesFor ?? 0);
     writer.bool(notice !== undefined);
@@ -341,7 +341,7 @@ export class Admission implements RulesPeers {
    */
   get #mustStaySilent(): boolean {
     const { consensus, members = [], self, timing } = this.#options;
-    if (!protocolOf(consensus).signs || this.#cluster !== 0) return false;
+    if (!protocolOf(consensus).signs || this.#clusterId !== 0) return false;
     const ownClusterId = fixedClusterId(members.map(({ id }) => id));
     const others = members.filter(({ id }) => id !== self?.id);
     const foreignMember = others.find(({ id }) =>
@@ -407,7 +407,7 @@ export class Admission implements RulesPeers {
   }
 
   #checkGreeting(id: number, { state, supported, skips, cluster = 0 }: Greeting): HandshakeRejection | null {
-    if (areDifferentClusters(cluster, this.#cluster))
+    if (areDifferentClusters(cluster, this.#clusterId))
       return { code: 'WrongCluster', message: describeOtherCluster(id) };
     const { agreed } = this.#rules;
     if (supported < agreed) {

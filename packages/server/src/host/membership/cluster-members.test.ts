@@ -29,7 +29,7 @@ async function stop(): Promise<void> {
 
 /** Returns the client ports that each member lists. */
 const listedPorts = () => running.map(({ membership }) => membership.list().map(({ clientPort }) => clientPort));
-const clientPortOf = ({ clientUrl }: Member): number => Number(new URL(clientUrl ?? '').port);
+const getClientPort = ({ clientUrl }: Member): number => Number(new URL(clientUrl ?? '').port);
 
 it('all members may change their addresses together, and then list the new client addresses', async () => {
   const options = (name: string): MemberOptions => ({ dataDirectory: join(directory, name) });
@@ -44,12 +44,12 @@ it('all members may change their addresses together, and then list the new clien
 
 it('members with an ephemeral client port list the assigned port', async () => {
   await start([{ name: 'alone', id: 1, clientPort: 0 }], () => ({}));
-  expect(listedPorts()).toEqual([running.map(clientPortOf)]);
+  expect(listedPorts()).toEqual([running.map(getClientPort)]);
   await stop();
   const members = [1, 2, 3].map((id) => ({ name: `m${id}`, id, clientPort: 0 }));
   const network = new LocalNetwork();
   await start(members, () => ({ network }));
-  const ports = running.map(clientPortOf);
+  const ports = running.map(getClientPort);
   await expect.poll(listedPorts, { timeout: 60_000 }).toEqual([ports, ports, ports]);
 });
 

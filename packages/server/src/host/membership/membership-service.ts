@@ -31,7 +31,7 @@ type AddRequest = Extract<MembershipRequest, { type: 'add' }>;
 type Address = Pick<AddRequest, 'host' | 'port'>;
 type ReaddressRequest = Extract<MembershipRequest, { type: 'readdress' }>;
 
-const SILENT: TransportLogger = { debug: () => {}, info: () => {}, warn: () => {} };
+const NOOP_LOGGER: TransportLogger = { debug: () => {}, info: () => {}, warn: () => {} };
 
 /** The parts of the consensus driver that this service uses. */
 export interface MembershipDriver {
@@ -66,7 +66,7 @@ export class MembershipService {
   readonly #relay: Relay;
   /** The background reconciler, or null if the membership is fixed. */
   readonly #reconciler: MembershipReconciler | null;
-  #ended = false;
+  #isStopped = false;
   #removalGuard: (members: readonly number[]) => string | null = () => null;
 
   constructor(options: MembershipServiceOptions) {
@@ -82,7 +82,7 @@ export class MembershipService {
   }
 
   #newReconciler(): MembershipReconciler {
-    const { member, clusterMembers, transport, logger = SILENT, driver } = this.#options;
+    const { member, clusterMembers, transport, logger = NOOP_LOGGER, driver } = this.#options;
     return new MembershipReconciler({
       member,
       clusterMembers,
@@ -113,7 +113,7 @@ export class MembershipService {
         const code = error instanceof PolderError ? error.code : '';
         const isRetryable = code === 'ChangeUnderWay' || code === 'NoLeader' || (code === 'NotLeader' && !forwarded);
         const waitsForLearner = code === 'LearnerBehind' && request.type === 'change' && request.waits;
-        if ((!isRetryable && !waitsForLearner) || this.#ended || !(await sleepUnlessAborted(RETRY_MS, signal)))
+        if ((!isRetryable && !waitsForLearner) || this.#isStopped || !(await sleepUnlessAborted(RETRY_MS, signal)))
           throw error;
       }
     }
@@ -125,14 +125,14 @@ export class MembershipService {
 
   /** Stops the service. Waiting callers learn that the outcome is unknown. */
   end(): void {
-    this.#ended = true;
+    this.#isStopped = true;
     this.#relay.end();
     this.#reconciler?.end();
     for (const settle of [...this.#pendingChanges.values()]) settle({ type: 'rejected', reason: 'Unknown' });
   }
 
   #attempt(request: MembershipRequest, signal: AbortSignal, forwarded: boolean): Promise<number> {
-    if (this.#ended)
+    if (this.#isStopped)
       throw new PolderError('Stopped', 'This member is stopping, so nothing was changed. Ask another member.');
     throwIfTimedOut(signal);
     if (this.#options.clusterMembers.isFixed && request.type !== 'transfer') {
@@ -324,7 +324,7 @@ export class MembershipService {
     const { reason } = outcome;
     // The change passed validation a moment ago, so a concurrent change must have invalidated it.
     const code = reason === 'InvalidChange' ? 'ChangeUnderWay' : reason;
-    throw new PolderError(code, REASONS[code] ?? 'The membership was not changed. Try again.');
+    throw new PolderError(code, REJECTION_MESSAGES[code] ?? 'The membership was not changed. Try again.');
   }
 
   #validateChanges(changes: readonly MembershipChange[]): void {
@@ -389,7 +389,7 @@ export class MembershipService {
       throw new PolderError('BadTransferee', `${clusterMembers.nameOf(to)} is not a voter, so it cannot lead.`);
     }
     for (let attempt = 0; ; attempt++) {
-      if (this.#ended) throw new PolderError('Unknown', 'This member stopped. Run "polder status" to see the leader.');
+      if (this.#isStopped) throw new PolderError('Unknown', 'This member stopped. Run "polder status" to see the leader.');
       const { leader, role } = driver().status();
       if (role !== 'leader' && leader !== 0) return leader;
       if (role === 'leader' && attempt % 10 === 0) driver().transferLeadership(to);
@@ -404,7 +404,7 @@ export class MembershipService {
   }
 }
 
-const REASONS: Readonly<Record<string, string>> = {
+const REJECTION_MESSAGES: Readonly<Record<string, string>> = {
   NotLeader: 'This member is no longer the leader, so nothing was changed. Try again.',
   ChangeUnderWay: 'An earlier change of the membership is still in progress. Try again.',
   LearnerBehind: 'The learner has not caught up with the leader, so nothing was changed. Try again later.',

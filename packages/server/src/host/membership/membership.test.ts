@@ -46,7 +46,7 @@ function it(title: string, body: () => Promise<void>): void {
   test(title, () => untilKnown(body, () => tearDown().then(setUp)));
 }
 
-async function addresses(id: number, name = `m${id}`): Promise<NumberedMember> {
+async function allocateAddresses(id: number, name = `m${id}`): Promise<NumberedMember> {
   const [peerPort, clientPort] = [await freePort(), await freePort()];
   return { name, id, peerHost: '127.0.0.1', peerPort, clientHost: '127.0.0.1', clientPort };
 }
@@ -70,24 +70,24 @@ function start(self: NumberedMember, members: NumberedMember[], joins: boolean):
 
 /** Bootstraps a single-member cluster, and waits until it serves requests. */
 async function bootstrap(): Promise<{ self: NumberedMember; member: Member }> {
-  const self = await addresses(1);
+  const self = await allocateAddresses(1);
   const member = await start(self, [self], false);
   await put(member, 'first', '1');
   return { self, member };
 }
 
 async function startJoiner(id: number, name?: string): Promise<{ self: NumberedMember; member: Member }> {
-  const self = await addresses(id, name);
+  const self = await allocateAddresses(id, name);
   return { self, member: await start(self, [self], true) };
 }
 
-function urlOf(member: Member): string {
+function getClientUrl(member: Member): string {
   if (member.clientUrl === null) throw new Error('it serves clients');
   return member.clientUrl;
 }
 
 async function connect(member: Member): Promise<GrpcClient> {
-  const { hostname, port } = new URL(urlOf(member));
+  const { hostname, port } = new URL(getClientUrl(member));
   const client = await GrpcClient.connect(hostname, Number(port), 40_000);
   clients.push(client);
   return client;
@@ -131,7 +131,7 @@ async function remove(viaMember: Member, name: string): Promise<void> {
 }
 
 async function perform(viaMember: Member, request: MembershipRequest) {
-  const response = await fetch(`${urlOf(viaMember)}${MEMBERSHIP_PATH}`, {
+  const response = await fetch(`${getClientUrl(viaMember)}${MEMBERSHIP_PATH}`, {
     method: 'POST',
     headers: { 'content-type': 'application/json' },
     body: JSON.stringify({ request, timeoutMs: 40_000 }),
@@ -142,7 +142,7 @@ async function perform(viaMember: Member, request: MembershipRequest) {
 }
 
 async function status(viaMember: Member): Promise<{ peersReachable: string[] }> {
-  return (await (await fetch(`${urlOf(viaMember)}/polder/status`)).json()) as { peersReachable: string[] };
+  return (await (await fetch(`${getClientUrl(viaMember)}/polder/status`)).json()) as { peersReachable: string[] };
 }
 
 describe('a cluster that grows and shrinks', () => {
@@ -222,7 +222,7 @@ describe('a cluster that grows and shrinks', () => {
 
   it('reserves a non-voting slot for a member that starts later, and binds it to one directory (R26)', async () => {
     const { member: one } = await bootstrap();
-    const late = await addresses(2);
+    const late = await allocateAddresses(2);
     const { member: slot } = await add(one, late, false);
     expect(slot).toMatchObject({ name: '', isLearner: true, peerURLs: [peerUrl(late)], clientURLs: [] });
     await put(one, 'meanwhile', '1');
@@ -254,7 +254,7 @@ describe('a cluster that grows and shrinks', () => {
 
   it('can remove a reserved slot', async () => {
     const { member: one } = await bootstrap();
-    const { member: slot } = await add(one, await addresses(2), true);
+    const { member: slot } = await add(one, await allocateAddresses(2), true);
     await call(one, 'Cluster/MemberRemove', MemberRemoveRequest.encode({ ID: slot?.ID ?? 0n }).finish());
     expect(await list(one)).toHaveLength(1);
   });
@@ -263,7 +263,7 @@ describe('a cluster that grows and shrinks', () => {
     const { self: first, member: one } = await bootstrap();
     const two = await startJoiner(2);
     await add(one, two.self, false);
-    const { clientPort } = await addresses(2);
+    const { clientPort } = await allocateAddresses(2);
     await two.member.close();
     await start({ ...two.self, clientPort }, [{ ...two.self, clientPort }], true);
     const listClientUrls = async () => (await list(one)).map(({ clientURLs }) => clientURLs);
@@ -275,7 +275,7 @@ describe('a cluster that grows and shrinks', () => {
     const { self: first, member: one } = await bootstrap();
     const two = await startJoiner(2);
     await add(one, two.self, false);
-    const moved = await addresses(2);
+    const moved = await allocateAddresses(2);
     const request = { ID: await findId(one, 'm2'), peerURLs: [peerUrl(moved)] };
     await call(one, 'Cluster/MemberUpdate', MemberUpdateRequest.encode(request).finish());
     await two.member.close();
@@ -289,16 +289,16 @@ describe('a cluster that grows and shrinks', () => {
 describe('a change of the membership', () => {
   it('is rejected with advice if the process is down, has its own cluster, or reuses an id or name', async () => {
     const { member: one } = await bootstrap();
-    const nobody = await addresses(2);
+    const nobody = await allocateAddresses(2);
     const absent = { type: 'add', host: '127.0.0.1', port: nobody.peerPort } as const;
     expect(await perform(one, absent)).toMatchObject({ error: { code: 'NotReachable' } });
-    const founder = await addresses(2);
-    await put(await start(founder, [founder], false), 'own', 'data');
-    await expect(add(one, founder, true)).rejects.toMatchObject({
+    const otherClusterMember = await allocateAddresses(2);
+    await put(await start(otherClusterMember, [otherClusterMember], false), 'own', 'data');
+    await expect(add(one, otherClusterMember, true)).rejects.toMatchObject({
       message: expect.stringContaining('There are two clusters with this name'),
     });
-    const namesake = await startJoiner(3, 'm1');
-    await expect(add(one, namesake.self, true)).rejects.toMatchObject({
+    const sameNameJoiner = await startJoiner(3, 'm1');
+    await expect(add(one, sameNameJoiner.self, true)).rejects.toMatchObject({
       message: expect.stringContaining('another name'),
     });
     expect(

@@ -1,7 +1,7 @@
 import { protocolOf } from '@polder/core';
 import { FileDisk } from '../../storage/disk/file-disk.ts';
 import type { MemoryDisk } from '../../storage/memory-disk.ts';
-import { type ResolvedOptions, schemeOf, withDefaultAddresses } from '../options.ts';
+import { type ResolvedOptions, getUrlScheme, withDefaultAddresses } from '../options.ts';
 import { ClusterMembers, type ClusterMembersOptions } from './cluster-members.ts';
 
 /** Creates a member's view of its cluster, which records the member's number in its data directory. */
@@ -13,7 +13,7 @@ export function newClusterMembers(
   return new ClusterMembers({
     cluster,
     joins: join,
-    schemes: { clients: schemeOf(certificates.clients), peers: schemeOf(certificates.peers) },
+    schemes: { clients: getUrlScheme(certificates.clients), peers: getUrlScheme(certificates.peers) },
     member: self.id,
     directory: disk.identity.directory,
     given: members.map(withDefaultAddresses),

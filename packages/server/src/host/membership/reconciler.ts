@@ -1,10 +1,11 @@
 /**
- * Makes the automatic membership changes:
+ * Makes the automatic membership changes.
  *
- * - When a process starts at the address of a reserved slot, the leader assigns it the slot. Once it has caught up, it
- *   becomes a voter.
- * - When a member's client address differs from the one in the configuration, the member updates it. It also
- *   updates its peer address, if it no longer responds at the configured one.
+ * A reserved slot is a member that was added before its process started. When a process starts at that address, the
+ * leader assigns it the slot. Once it has caught up, it becomes a voter.
+ *
+ * When a member's client address differs from the one in the configuration, the member updates it. It also updates its
+ * peer address, if it no longer responds at the configured one.
  */
 import { type DriverStatus, isUnclaimed, PolderError, RESERVED_FOR_VOTER } from '@polder/core';
 import type { Hello } from '../../transport/handshake.ts';
@@ -37,7 +38,7 @@ export interface MembershipReconcilerOptions {
 export class MembershipReconciler {
   readonly #options: MembershipReconcilerOptions;
   readonly #timer: NodeJS.Timeout;
-  readonly #ended = new AbortController();
+  readonly #stopped = new AbortController();
   #isChecking = false;
   #nextReaddressMs = 0;
   /** The leader that was last asked to update this member's client address, or 0 if no request is outstanding. */
@@ -49,7 +50,7 @@ export class MembershipReconciler {
    */
   readonly #pendingVoters = new Set<number>();
   /** The last message that was logged for each reserved slot. */
-  readonly #logged = new Map<number, string>();
+  readonly #lastLoggedBySlot = new Map<number, string>();
 
   constructor(options: MembershipReconcilerOptions) {
     this.#options = options;
@@ -59,7 +60,7 @@ export class MembershipReconciler {
 
   end(): void {
     clearInterval(this.#timer);
-    this.#ended.abort();
+    this.#stopped.abort();
   }
 
   async #check(): Promise<void> {
@@ -83,19 +84,19 @@ export class MembershipReconciler {
   /** Updates this member's client address in the configuration, as etcd's members do when they start. */
   async #announceClientAddress(leader: number): Promise<void> {
     const { member, clusterMembers, perform, logger } = this.#options;
-    const [known, client] = [clusterMembers.byId(member), clusterMembers.unannounced()];
+    const [configured, client] = [clusterMembers.byId(member), clusterMembers.unannounced()];
     if (client === null) {
       if (this.#announcedToLeader !== 0) logger.info({}, "updated this member's client address in the configuration");
       this.#announcedToLeader = 0;
       return;
     }
     // A single member has no peer that would advertise the address.
-    if (known === undefined || clusterMembers.members.length === 1) return;
+    if (configured === undefined || clusterMembers.members.length === 1) return;
     if (this.#announcedToLeader !== leader) this.#announcementsLeft = MAX_ANNOUNCEMENTS;
     this.#announcedToLeader = leader;
     if (this.#announcementsLeft === 0) return;
     this.#announcementsLeft--;
-    const request = { type: 'readdress', member, host: known.peerHost, port: known.peerPort, client } as const;
+    const request = { type: 'readdress', member, host: configured.peerHost, port: configured.peerPort, client } as const;
     try {
       await perform(request, this.#stepSignal());
     } catch (error) {
@@ -110,15 +111,15 @@ export class MembershipReconciler {
   async #updatePeerAddress(): Promise<void> {
     const { member, clusterMembers, transport, perform, logger } = this.#options;
     const moved = clusterMembers.unannouncedPeer();
-    const known = clusterMembers.byId(member);
-    if (moved === null || known === undefined || performance.now() < this.#nextReaddressMs) return;
+    const configured = clusterMembers.byId(member);
+    if (moved === null || configured === undefined || performance.now() < this.#nextReaddressMs) return;
     this.#nextReaddressMs = performance.now() + READDRESS_INTERVAL_MS;
     const { own, listed } = moved;
     // Peers could not reach a loopback address.
     if (listed !== null && isLoopback(own.host) && !isLoopback(listed.host)) return;
     const found = listed === null ? null : await transport.ask(listed, PROBE_TIMEOUT_MS).catch(() => null);
     if (found?.member === member) return;
-    const client = { host: known.clientHost || own.host, port: known.clientPort };
+    const client = { host: configured.clientHost || own.host, port: configured.clientPort };
     try {
       await perform({ type: 'readdress', member, ...own, client }, this.#stepSignal());
       logger.info({}, `the other members now know this one by ${own.host}:${own.port}`);
@@ -138,9 +139,9 @@ export class MembershipReconciler {
       const why = errorMessage(error);
       // This is expected while the process for the slot has not started.
       const isNotStarted = error instanceof PolderError && error.code === 'NotReachable';
-      if (!isNotStarted && this.#logged.get(id) !== why)
+      if (!isNotStarted && this.#lastLoggedBySlot.get(id) !== why)
         logger.warn({ peer: id }, `the slot reserved for member ${id} is still unclaimed: ${why}`);
-      this.#logged.set(id, why);
+      this.#lastLoggedBySlot.set(id, why);
     }
   }
 
@@ -157,7 +158,7 @@ export class MembershipReconciler {
   }
 
   #stepSignal(): AbortSignal {
-    return AbortSignal.any([this.#ended.signal, AbortSignal.timeout(STEP_TIMEOUT_MS)]);
+    return AbortSignal.any([this.#stopped.signal, AbortSignal.timeout(STEP_TIMEOUT_MS)]);
   }
 }
 

@@ -38,7 +38,7 @@ interface RelayResponse {
 export class Relay {
   readonly #options: RelayOptions;
   readonly #network: Network;
-  readonly #waiting = new Map<number, (response: RelayResponse) => void>();
+  readonly #pendingRequests = new Map<number, (response: RelayResponse) => void>();
   /**
    * The next request id. It starts at random, so that responses from before a restart are not mistaken for new ones.
    */
@@ -60,7 +60,7 @@ export class Relay {
     const number = this.#nextRequestId++;
     const { member, error } = await new Promise<RelayResponse>((resolve) => {
       const settle = (response: RelayResponse): void => {
-        this.#waiting.delete(number);
+        this.#pendingRequests.delete(number);
         clearInterval(timer);
         signal.removeEventListener('abort', onAbort);
         resolve(response);
@@ -73,7 +73,7 @@ export class Relay {
         if (disconnectedChecks === MAX_DISCONNECTED_CHECKS) settle(noResponse('Unknown'));
       }, CHECK_EVERY_MS);
       signal.addEventListener('abort', onAbort, { once: true });
-      this.#waiting.set(number, settle);
+      this.#pendingRequests.set(number, settle);
       this.#send(leader, { asks: number, request, timeoutMs: ATTEMPT_TIMEOUT_MS });
     });
     if (member !== undefined) return member;
@@ -85,13 +85,13 @@ export class Relay {
 
   /** Fails all waiting requests, because their outcome is unknown. */
   end(): void {
-    for (const settle of [...this.#waiting.values()]) settle(noResponse('Unknown'));
+    for (const settle of [...this.#pendingRequests.values()]) settle(noResponse('Unknown'));
   }
 
   #onFrame(from: number, frame: Uint8Array): void {
     const json = decodeStrictUtf8(frame) ?? '';
     const { asks, ...response } = parseFrame(json);
-    if (response.answers !== undefined) return this.#waiting.get(response.answers)?.(response as RelayResponse);
+    if (response.answers !== undefined) return this.#pendingRequests.get(response.answers)?.(response as RelayResponse);
     if (asks === undefined || !this.#options.isMember(from)) return;
     void this.#execute(json).then((outcome) => this.#send(from, { answers: asks, ...outcome }));
   }

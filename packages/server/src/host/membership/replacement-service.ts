@@ -54,10 +54,10 @@ export class ReplacementService {
   readonly #closed = new AbortController();
   /** When each member may be probed again. Infinite while a probe is in flight. */
   readonly #nextProbeMs = new Map<number, number>();
-  readonly #steps = { admitted: 0, promoted: 0 };
-  readonly #rejections = new Map<string, number>();
+  readonly #stepCounts = { admitted: 0, promoted: 0 };
+  readonly #rejectionCounts = new Map<string, number>();
   #isStepping = false;
-  #registersFailure: () => Error | null = () => null;
+  #getRegistersFailure: () => Error | null = () => null;
 
   constructor(host: ServiceHost, disk: FileDisk | MemoryDisk, admission: Admission, environment: MemberEnvironment) {
     const { replacementIntervalMs: intervalMs } = environment;
@@ -97,7 +97,7 @@ export class ReplacementService {
 
   /** Sets the callback that returns the error that has stopped this member's registers, or null. */
   watchRegisters(failure: () => Error | null): void {
-    this.#registersFailure = failure;
+    this.#getRegistersFailure = failure;
   }
 
   /**
@@ -114,7 +114,7 @@ export class ReplacementService {
     if (this.#closed.signal.aborted || status.phase === 'opening') return;
     this.#replacements.observe(this.#host.nowUs(), status);
     this.#checkRegisters();
-    this.#checkList();
+    this.#warnIfListedAlone();
     // While there is no leader, every member sends notices, so that a superseded member does not conclude that it was
     // removed.
     if (status.role !== 'leader' && status.leader !== 0) return;
@@ -125,7 +125,7 @@ export class ReplacementService {
     if (!this.#isStepping) void this.#step();
   }
 
-  #checkList(): void {
+  #warnIfListedAlone(): void {
     const { options, clusterMembers } = this.#host;
     const isListedAlone = options.autoReplace === true && options.join !== true && options.members.length === 1;
     if (!isListedAlone || clusterMembers.members.length < 2) return;
@@ -134,7 +134,7 @@ export class ReplacementService {
   }
 
   #checkRegisters(): void {
-    const failure = this.#registersFailure();
+    const failure = this.#getRegistersFailure();
     if (!(failure instanceof PolderError) || !(isUnusableDirectory(failure) || failure.code === 'DirectoryLost'))
       return;
     if (this.#selfReplacement?.applyWhileRunning(failure) === true) this.#admission.greetAll();
@@ -174,11 +174,11 @@ export class ReplacementService {
     const error =
       typeof changes === 'string' ? new PolderError(changes, REJECTIONS[changes]) : await this.#change(changes);
     if (error === null) {
-      this.#steps.admitted++;
+      this.#stepCounts.admitted++;
       const what = `removed ${former.name} as member ${former.id}, and admitted it as a learner with a new number`;
       return options.logger.warn({ code: 'Admitted', peer: former.id }, `replacement: ${what}`);
     }
-    this.#rejections.set(error.code, (this.#rejections.get(error.code) ?? 0) + 1);
+    this.#rejectionCounts.set(error.code, (this.#rejectionCounts.get(error.code) ?? 0) + 1);
     this.#warnings.warn(
       { code: error.code, peer: former.id },
       `replacement: ${former.name} must wait: ${error.message}`,
@@ -192,7 +192,7 @@ export class ReplacementService {
     for (const step of this.#replacements.nextSteps(this.#host.nowUs(), this.#host.status())) {
       if ((await this.#change([step])) !== null) continue;
       if (step.type === 'promote') {
-        this.#steps.promoted++;
+        this.#stepCounts.promoted++;
         options.logger.info(
           { peer: step.id },
           `replacement: ${clusterMembers.nameOf(step.id)} has caught up and votes`,
@@ -233,12 +233,12 @@ export class ReplacementService {
     out.counter(
       'polder_replacement_steps_total',
       'Newcomers that this member has admitted or promoted as leader.',
-      Object.entries(this.#steps).map(([step, count]) => [{ step }, count]),
+      Object.entries(this.#stepCounts).map(([step, count]) => [{ step }, count]),
     );
     out.counter(
       'polder_replacement_rejections_total',
       'Applications that this member has postponed as leader.',
-      [...this.#rejections].map(([reason, count]) => [{ reason }, count]),
+      [...this.#rejectionCounts].map(([reason, count]) => [{ reason }, count]),
     );
   }
 }

@@ -1,8 +1,10 @@
 /**
- * The replaced member's part of a replacement (core's consensus/raft/SPEC.md, "Replacement"). A host keeps its id and
- * its directory while it runs, so each step is recorded in the identity file and takes effect at the next start:
+ * The replaced member's part of a replacement, in which a member that has lost its data rejoins under a new id (core's
+ * consensus/raft/SPEC.md, "Replacement"). A running member keeps its id and its directory, so each step is recorded in
+ * the identity file and takes effect at the next start.
  *
- *   damaged or rejected ── restart, quarantine ──► applicant ── leader's notice, restart ──► learner with a new id
+ * A damaged or rejected member restarts and quarantines its files. It is then an applicant, which has no id. When the
+ * leader sends it a notice with a new id, it restarts again and joins as a learner.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { interpretNotice, LOG_DAMAGE, PolderError, protocolOf, type ReplacementNotice } from '@polder/core';
@@ -26,7 +28,7 @@ const ADMISSION_TIMEOUT_MS = 10_000;
  * How long a removed member waits for a notice of its successor, which would mean that it was replaced rather than
  * removed by an operator.
  */
-const LINGER_MS = 5_000;
+const SUCCESSOR_NOTICE_TIMEOUT_MS = 5_000;
 
 type Settings = Pick<EmbeddedOptions, 'autoReplace' | 'replace'>;
 
@@ -105,8 +107,8 @@ export class SelfReplacement {
   readonly #disk: FileDisk;
   /** Whether this member has no id yet, and so talks to no peer. */
   readonly isApplicant: boolean;
-  #appliesWhileRunning = false;
-  #successor: 'none' | 'writing' | 'durable' = 'none';
+  #isRequestingWhileRunning = false;
+  #successorState: 'none' | 'writing' | 'durable' = 'none';
   #failure: Error | null = null;
   #hasStarted = false;
   #isClosed = false;
@@ -116,7 +118,7 @@ export class SelfReplacement {
     this.#disk = disk;
     this.isApplicant = disk.identity.replaces === true && disk.identity.number === undefined;
     disk.onLost((error) => host.onStopped(error));
-    host.onClose(() => this.#linger());
+    host.onClose(() => this.#waitForSuccessorNotice());
     if (!this.isApplicant) return;
     const needs = 'That needs a majority without this member. If it takes long, the log of the leader says why';
     const waits = `This member waits for the leader to admit it in place of its former identity. ${needs}.`;
@@ -131,7 +133,7 @@ export class SelfReplacement {
   get appliesFor(): number {
     const { directory, successor = 0 } = this.#disk.identity;
     if (this.isApplicant) return directory;
-    return this.#appliesWhileRunning ? successor : 0;
+    return this.#isRequestingWhileRunning ? successor : 0;
   }
 
   get #isEnabled(): boolean {
@@ -146,14 +148,14 @@ export class SelfReplacement {
    */
   applyWhileRunning(damage: PolderError): boolean {
     if (!this.#isEnabled || this.#failure !== null || this.isApplicant) return false;
-    if (this.#successor !== 'durable') {
-      if (this.#successor === 'none') void this.#recordSuccessor();
+    if (this.#successorState !== 'durable') {
+      if (this.#successorState === 'none') void this.#recordSuccessor();
       return false;
     }
     // A leader cannot admit itself.
     if (this.#host.status().role === 'leader') this.#host.transferLeadership().catch(() => undefined);
-    if (this.#appliesWhileRunning) return false;
-    this.#appliesWhileRunning = true;
+    if (this.#isRequestingWhileRunning) return false;
+    this.#isRequestingWhileRunning = true;
     const { logger } = this.#host.options;
     logger.warn(
       { code: 'AwaitsAdmission', reason: damage.code },
@@ -163,13 +165,14 @@ export class SelfReplacement {
   }
 
   /**
-   * Durably records the id of the successor directory before applying. The write fails if the whole directory is gone,
-   * which keeps the leader from admitting a directory that will never exist and then blocking replacements for an hour.
+   * Durably records the id of the successor directory before requesting the replacement. The write fails if the whole
+   * directory is gone, which keeps the leader from admitting a directory that will never exist and then blocking
+   * replacements for an hour.
    */
   async #recordSuccessor(): Promise<void> {
-    this.#successor = 'writing';
+    this.#successorState = 'writing';
     const { successor = newDirectoryId() } = this.#disk.identity;
-    this.#successor = (await this.#disk.updateIdentityDurably({ successor })) ? 'durable' : 'none';
+    this.#successorState = (await this.#disk.updateIdentityDurably({ successor })) ? 'durable' : 'none';
   }
 
   onNotice(notice: ReplacementNotice): void {
@@ -232,17 +235,17 @@ export class SelfReplacement {
     this.#hasStarted = true;
     if (!this.isApplicant && !this.#isEnabled) return;
     const isSettled = (): boolean => this.#isClosed || this.#failure !== null || this.#host.status().lastIndex > 0;
-    await until(isSettled, this.isApplicant ? ADMISSION_TIMEOUT_MS : VERDICT_TIMEOUT_MS);
+    await pollUntil(isSettled, this.isApplicant ? ADMISSION_TIMEOUT_MS : VERDICT_TIMEOUT_MS);
   }
 
-  async #linger(): Promise<void> {
+  async #waitForSuccessorNotice(): Promise<void> {
     this.#isClosed = true;
     const failure = this.#failure;
-    if (failure instanceof ReplacementStop) await until(() => failure.continues, LINGER_MS);
+    if (failure instanceof ReplacementStop) await pollUntil(() => failure.continues, SUCCESSOR_NOTICE_TIMEOUT_MS);
   }
 }
 
-async function until(condition: () => boolean, timeoutMs: number): Promise<void> {
+async function pollUntil(condition: () => boolean, timeoutMs: number): Promise<void> {
   const deadlineMs = performance.now() + timeoutMs;
   while (!condition() && performance.now() < deadlineMs) await sleep(POLL_MS);
 }

@@ -1,4 +1,7 @@
-/** Connects a driver to real time, TCP and files. Events are queued, and one tick handles them as a batch. */
+/**
+ * Connects a consensus driver to its "world": real time, TCP and files. Events are queued, and one tick handles them as
+ * a batch.
+ */
 import { randomInt } from 'node:crypto';
 import {
   assert,
@@ -73,7 +76,7 @@ export class RealClock implements Clock {
   }
 }
 
-/** Random numbers seeded by the system. Each `concern` is an independent stream, as in the simulator. */
+/** Random numbers seeded by the system. Each `streamId` selects an independent stream, as in the simulator. */
 export class RealRandom implements Random {
   readonly #seed: number;
   readonly #drawCounts = new Map<number, number>();
@@ -82,11 +85,11 @@ export class RealRandom implements Random {
     this.#seed = seed;
   }
 
-  below(concern: number, bound: number): number {
+  below(streamId: number, bound: number): number {
     assert(bound > 0, 'the bound is positive');
-    const n = this.#drawCounts.get(concern) ?? 0;
-    this.#drawCounts.set(concern, n + 1);
-    return scaled(draw(this.#seed, concern, 0, n), bound);
+    const n = this.#drawCounts.get(streamId) ?? 0;
+    this.#drawCounts.set(streamId, n + 1);
+    return scaled(draw(this.#seed, streamId, 0, n), bound);
   }
 }
 
@@ -105,7 +108,7 @@ export class RealWorld implements World {
   readonly random: Random;
   readonly #onFailure: (error: unknown) => void;
   #sink: EventSink | null = null;
-  #scheduled = false;
+  #isTickScheduled = false;
   #stopped = false;
 
   constructor(options: RealWorldOptions) {
@@ -149,8 +152,8 @@ export class RealWorld implements World {
 
   /** Schedules a tick, which handles all events that arrive until then. */
   schedule(): void {
-    if (this.#scheduled || this.#stopped) return;
-    this.#scheduled = true;
+    if (this.#isTickScheduled || this.#stopped) return;
+    this.#isTickScheduled = true;
     setImmediate(() => this.#tick());
   }
 
@@ -161,7 +164,7 @@ export class RealWorld implements World {
   }
 
   #tick(): void {
-    this.#scheduled = false;
+    this.#isTickScheduled = false;
     if (this.#stopped) return;
     assert(this.#sink !== null, 'a driver is attached');
     try {
