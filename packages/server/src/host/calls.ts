@@ -46,7 +46,7 @@ interface PendingCall<Value> {
  * Maps the driver's outcomes to promises. A promise is also rejected on abort, on timeout, or when the member stops.
  */
 export class PendingCalls<Value> {
-  readonly #waiting = new PendingMap<number, PendingCall<Value>>();
+  readonly #calls = new PendingMap<number, PendingCall<Value>>();
   readonly #observer: CallObserver<Value>;
   readonly #convertError: (error: OperationError) => OperationError;
 
@@ -83,42 +83,42 @@ export class PendingCalls<Value> {
         };
       }
       this.#observer.asked(id);
-      this.#waiting.set(id, { resolve: resolve as PendingCall<Value>['resolve'], reject, convert, release });
+      this.#calls.set(id, { resolve: resolve as PendingCall<Value>['resolve'], reject, convert, release });
     });
   }
 
   has(id: number): boolean {
-    return this.#waiting.get(id) !== undefined;
+    return this.#calls.get(id) !== undefined;
   }
 
   done(id: number, value: Value): void {
-    const waiting = this.#take(id);
-    if (waiting === undefined) return;
+    const call = this.#take(id);
+    if (call === undefined) return;
     this.#observer.done(id, value);
-    if (waiting.convert === undefined) return waiting.resolve(value);
+    if (call.convert === undefined) return call.resolve(value);
     try {
-      waiting.resolve(waiting.convert(value));
+      call.resolve(call.convert(value));
     } catch (error) {
-      waiting.reject(error);
+      call.reject(error);
     }
   }
 
   fail(id: number, error: OperationError): void {
-    const waiting = this.#take(id);
-    if (waiting === undefined) return;
+    const call = this.#take(id);
+    if (call === undefined) return;
     this.#observer.failed(id, error.code);
-    waiting.reject(this.#convertError(error));
+    call.reject(this.#convertError(error));
   }
 
   failAll(error: () => OperationError): void {
-    for (const [id] of this.#waiting.entries()) this.fail(id, error());
+    for (const [id] of this.#calls.entries()) this.fail(id, error());
   }
 
   #take(id: number): PendingCall<Value> | undefined {
-    const waiting = this.#waiting.get(id);
-    this.#waiting.delete(id);
-    waiting?.release?.();
-    return waiting;
+    const call = this.#calls.get(id);
+    this.#calls.delete(id);
+    call?.release?.();
+    return call;
   }
 }
 

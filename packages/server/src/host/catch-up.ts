@@ -53,7 +53,7 @@ export class CatchUp {
   #isDone = false;
   #isStopped = false;
   /** Resolves at the next poll. All waiters share it. */
-  #next: Promise<void> | null = null;
+  #nextPollPromise: Promise<void> | null = null;
   #wake: () => void = () => undefined;
 
   constructor(host: StartedHost, hooks: CatchUpHooks) {
@@ -163,12 +163,12 @@ export class CatchUp {
 
   /** Resolves when `state` may have changed. */
   nextPoll(): Promise<void> {
-    this.#next ??= new Promise<void>((resolve) => {
+    this.#nextPollPromise ??= new Promise<void>((resolve) => {
       this.#wake = resolve;
       setTimeout(resolve, POLL_MS);
     }).then(() => {
-      this.#next = null;
+      this.#nextPollPromise = null;
     });
-    return this.#next;
+    return this.#nextPollPromise;
   }
 }

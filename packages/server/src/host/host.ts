@@ -108,8 +108,8 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   readonly #openResult = Promise.withResolvers<Error | null>();
   readonly #stoppedResolvers = Promise.withResolvers<Error | null>();
   readonly corrupt = (fault: ByzantineFault | null): void => corrupt(this.#driver, fault);
-  #closing: Promise<void> | null = null;
-  #released: Promise<void> | null = null;
+  #closePromise: Promise<void> | null = null;
+  #releasePromise: Promise<void> | null = null;
 
   private constructor(
     options: HostOptions,
@@ -544,14 +544,14 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
    */
   onClose(close: () => Promise<void>, servesClients = false): void {
     if (servesClients) this.#drainHooks.push(close);
-    if (this.#closing === null) this.#closeHooks.push(close);
+    if (this.#closePromise === null) this.#closeHooks.push(close);
     else queueMicrotask(() => void close());
   }
 
   /** Drains clients, transfers leadership, fails pending requests with `Unknown`, releases resources. Idempotent. */
   close({ handOver: shouldHandOver = true }: CloseOptions = {}): Promise<void> {
-    this.#closing ??= this.#close(shouldHandOver);
-    return this.#closing;
+    this.#closePromise ??= this.#close(shouldHandOver);
+    return this.#closePromise;
   }
 
   async #close(shouldHandOver: boolean): Promise<void> {
@@ -559,7 +559,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     this.#isRejectingRequests = drainHooks.length === 0;
     for (const drain of drainHooks) await drain();
     this.#isRejectingRequests = true;
-    // Yield, so that the caller sets `#closing` first.
+    // Yield, so that the caller sets `#closePromise` first.
     await Promise.resolve();
     if (shouldHandOver) await handOver(this.#leadership());
     await this.#end(null);
@@ -570,7 +570,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     const error = this.replacement.onFailure(cause);
     this.#openResult.resolve(error);
     this.#isRejectingRequests = true;
-    this.#closing ??= this.#end(error);
+    this.#closePromise ??= this.#end(error);
   }
 
   async #end(error: Error | null): Promise<void> {
@@ -586,8 +586,8 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   }
 
   #release(): Promise<void> {
-    this.#released ??= this.#releaseEach();
-    return this.#released;
+    this.#releasePromise ??= this.#releaseEach();
+    return this.#releasePromise;
   }
 
   async #releaseEach(): Promise<void> {

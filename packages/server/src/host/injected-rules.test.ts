@@ -1,6 +1,6 @@
 /**
- * The zoo (the collection of injected bugs) replaces the rules of a replica or its driver. Such rules must never reach
- * a real member.
+ * Tests of injected bugs (the zoo) pass modified protocol rules to a replica or its driver. This file checks that such
+ * rules can never reach a real member.
  */
 import { PROTOCOLS, RAFT_RULES } from '@polder/core';
 import { afterEach, expect, test, vi } from 'vitest';

@@ -23,8 +23,8 @@ interface Position {
 export class LinearizableReads {
   readonly #calls: PendingCalls<WithPosition<unknown>>;
   /** Reads that wait for their confirmation. */
-  readonly #waiting = new Map<number, Read>();
-  #confirmed: { readonly id: number; readonly read: Read }[] = [];
+  readonly #unconfirmedReads = new Map<number, Read>();
+  #confirmedReads: { readonly id: number; readonly read: Read }[] = [];
 
   constructor(observer: CallObserver<WithPosition<unknown>>) {
     this.#calls = new PendingCalls(observer, asReadError);
@@ -32,41 +32,41 @@ export class LinearizableReads {
 
   /** Resolves with the result of `read`, which is executed when the driver has confirmed the id. */
   wait<Value>(id: number, read: () => Value, options: CallOptions): Promise<WithPosition<Value>> {
-    this.#waiting.set(id, read);
+    this.#unconfirmedReads.set(id, read);
     return this.#calls.wait(id, options) as Promise<WithPosition<Value>>;
   }
 
   confirm(id: number): void {
-    const read = this.#waiting.get(id);
-    this.#waiting.delete(id);
-    if (read !== undefined) this.#confirmed.push({ id, read });
+    const read = this.#unconfirmedReads.get(id);
+    this.#unconfirmedReads.delete(id);
+    if (read !== undefined) this.#confirmedReads.push({ id, read });
   }
 
   fail(id: number, error: OperationError): void {
-    this.#waiting.delete(id);
+    this.#unconfirmedReads.delete(id);
     this.#calls.fail(id, error);
   }
 
   failAll(error: () => OperationError): void {
-    this.#waiting.clear();
-    this.#confirmed = [];
+    this.#unconfirmedReads.clear();
+    this.#confirmedReads = [];
     this.#calls.failAll(error);
   }
 
   /** Executes confirmed reads for a limited time. Returns false if some are left. */
   run(position: Position): boolean {
-    const reads = this.#confirmed;
+    const reads = this.#confirmedReads;
     if (reads.length === 0) return true;
     const untilMs = performance.now() + TICK_BUDGET_MS;
-    let done = 0;
+    let processedCount = 0;
     for (const { id, read } of reads) {
-      done++;
+      processedCount++;
       // Skip reads that were aborted or have timed out.
       if (this.#calls.has(id)) this.#execute(id, read, position);
       if (performance.now() >= untilMs) break;
     }
-    this.#confirmed = reads.slice(done);
-    return this.#confirmed.length === 0;
+    this.#confirmedReads = reads.slice(processedCount);
+    return this.#confirmedReads.length === 0;
   }
 
   #execute(id: number, read: Read, { term, appliedIndex: index, isRepairing = false }: Position): void {

@@ -11,12 +11,12 @@ export function createLinkFaults(
   clusterMembers: ClusterMembers,
   self: { readonly id: number },
   transport: PeerTransport,
-  corrupt: (lie: ByzantineFault | null) => void,
+  injectByzantineFault: (lie: ByzantineFault | null) => void,
 ): Faults {
   const activeRules = new Map<string, LinkRule>();
   const setByzantineFault = (rule: LinkRule | null): void => {
     if (rule === null && !activeRules.has(BYZANTINE_KEY)) return;
-    corrupt(rule?.lie ?? null);
+    injectByzantineFault(rule?.lie ?? null);
     if (rule === null) activeRules.delete(BYZANTINE_KEY);
     else activeRules.set(BYZANTINE_KEY, rule);
   };

@@ -40,20 +40,20 @@ interface InFlightFrame {
   readonly channel: number;
 }
 
-const NAMES = listOf(TEXT);
+const NAME_LIST = listOf(TEXT);
 
 /** An in-process network for the members of one cluster. Frames arrive asynchronously and in order. */
 export class LocalNetwork {
   readonly #ports = new Map<number, Port>();
-  readonly #names = new Map<string, number>();
-  readonly #cut = new Set<number>();
+  readonly #idsByName = new Map<string, number>();
+  readonly #disconnectedIds = new Set<number>();
   /** Maps each member to its side of the current partition. Members that are not listed share one side. */
   #sides = new Map<number, number>();
   readonly #keyPairs = new Map<string, { readonly privateKey: string; readonly publicKey: string }>();
 
   /** Drops all frames from and to this member. The member keeps running and does not notice. */
   cut(name: string): void {
-    this.#cut.add(this.#resolveId(name, "network.cut('a')"));
+    this.#disconnectedIds.add(this.#resolveId(name, "network.cut('a')"));
   }
 
   /**
@@ -63,9 +63,9 @@ export class LocalNetwork {
   partition(...groups: readonly (readonly string[])[]): void {
     const usage = "network.partition(['a', 'b'], ['c', 'd', 'e'])";
     const sides = new Map<number, number>();
-    checkArgument(NAMES, groups[0], 'a group', usage);
+    checkArgument(NAME_LIST, groups[0], 'a group', usage);
     for (const [side, names] of groups.entries()) {
-      checkArgument(NAMES, names, 'a group', usage);
+      checkArgument(NAME_LIST, names, 'a group', usage);
       for (const name of names) {
         const id = this.#resolveId(name, usage);
         if (sides.has(id))
@@ -79,9 +79,9 @@ export class LocalNetwork {
   /** Removes the partition and all cuts. With a name, it only undoes `cut` for that member. */
   heal(name?: string): void {
     if (name === undefined) {
-      this.#cut.clear();
+      this.#disconnectedIds.clear();
       this.#sides.clear();
-    } else this.#cut.delete(this.#resolveId(name, "network.heal('a'), or network.heal() for all members"));
+    } else this.#disconnectedIds.delete(this.#resolveId(name, "network.heal('a'), or network.heal() for all members"));
   }
 
   /** Called by a PBFT member that was given no keys. Each name keeps its generated key as long as this network exists. */
@@ -94,7 +94,7 @@ export class LocalNetwork {
   join(introduction: Introduction, directory: number, onFrame: OnChannelFrame): MemberTransport {
     const { member: id, about } = introduction;
     const { name } = about;
-    this.#names.set(name, id);
+    this.#idsByName.set(name, id);
     return {
       listen: async () => {
         if (this.#ports.has(id))
@@ -117,7 +117,7 @@ export class LocalNetwork {
 
   /** Returns the handshake of the member named `name`. On this network, a member's name is its address. */
   #probe(name: string, to: number): Hello {
-    const port = this.#ports.get(this.#names.get(name) ?? 0);
+    const port = this.#ports.get(this.#idsByName.get(name) ?? 0);
     if (port === undefined)
       throw new PolderError('NotReachable', `No member named ${name} is running on this network.`);
     return { ...port.introduction, directory: port.directory, cluster: '', to };
@@ -131,7 +131,7 @@ export class LocalNetwork {
   }
 
   #isConnected(from: number, to: number): boolean {
-    return !this.#cut.has(from) && !this.#cut.has(to) && this.#sides.get(from) === this.#sides.get(to);
+    return !this.#disconnectedIds.has(from) && !this.#disconnectedIds.has(to) && this.#sides.get(from) === this.#sides.get(to);
   }
 
   #getKeyPair(name: string): { readonly privateKey: string; readonly publicKey: string } {
@@ -147,9 +147,9 @@ export class LocalNetwork {
 
   #resolveId(name: string, usage: string): number {
     checkArgument(TEXT, name, 'the name of a member', usage);
-    const id = this.#names.get(name);
+    const id = this.#idsByName.get(name);
     if (id !== undefined) return id;
-    const known = this.#names.size === 0 ? 'Start it first.' : `Its members are ${[...this.#names.keys()].join(', ')}.`;
+    const known = this.#idsByName.size === 0 ? 'Start it first.' : `Its members are ${[...this.#idsByName.keys()].join(', ')}.`;
     throw new PolderError('UnknownMember', `No member named ${name} was started on this network. ${known}`);
   }
 }

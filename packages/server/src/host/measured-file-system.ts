@@ -3,7 +3,7 @@ import { DISK_SECONDS, Histogram } from '../metrics/histogram.ts';
 import type { FileSystem, OpenFile } from '../storage/disk/file-system.ts';
 
 /** File names of log segments. */
-const LOG = /\.wal$/;
+const LOG_SEGMENT = /\.wal$/;
 
 /** Measures the log's writes and syncs. */
 export class DiskMeter {
@@ -23,12 +23,12 @@ export class DiskMeter {
       ...fileSystem,
       open: async (path, mode) => {
         const file = await fileSystem.open(path, mode);
-        return LOG.test(basename(path)) ? this.#measuredFile(file) : file;
+        return LOG_SEGMENT.test(basename(path)) ? this.#instrumentFile(file) : file;
       },
     };
   }
 
-  #measuredFile(file: OpenFile): OpenFile {
+  #instrumentFile(file: OpenFile): OpenFile {
     return {
       writeNow: (bytes) => {
         const written = file.writeNow?.(bytes) ?? 0;

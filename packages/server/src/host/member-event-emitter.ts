@@ -51,7 +51,7 @@ export class MemberEventEmitter {
   readonly #revision: () => number;
   /** Number of leader changes since this process started, not counting the loss of a leader. */
   leaderChanges = 0;
-  #last: ObservedStatus = { role: 'follower', term: 0, leader: 0, appliedIndex: 0 };
+  #lastStatus: ObservedStatus = { role: 'follower', term: 0, leader: 0, appliedIndex: 0 };
 
   constructor(addressesOf: (id: number) => MemberAddresses | null, revision: () => number) {
     this.#addressesOf = addressesOf;
@@ -60,8 +60,8 @@ export class MemberEventEmitter {
 
   observe(current: ObservedStatus): void {
     const { role, term, leader, appliedIndex, isRepairing = false } = current;
-    const last = this.#last;
-    this.#last = current;
+    const last = this.#lastStatus;
+    this.#lastStatus = current;
     if (role !== last.role) this.#emit('role', () => ({ role, term }));
     if (leader !== last.leader && leader !== 0) this.leaderChanges++;
     if (leader !== last.leader) this.#emit('leader', () => ({ leader: this.#addressesOf(leader), term }));
@@ -77,7 +77,7 @@ export class MemberEventEmitter {
    * type is replayed.
    */
   begin(): void {
-    const { role, term, leader, appliedIndex: index } = this.#last;
+    const { role, term, leader, appliedIndex: index } = this.#lastStatus;
     process.nextTick(() => {
       if (role !== 'follower') this.#emitToUsers('role', () => ({ role, term }));
       if (leader !== 0) this.#emitToUsers('leader', () => ({ leader: this.#addressesOf(leader), term }));
@@ -114,11 +114,11 @@ export class MemberEventEmitter {
   }
 
   #emitToUsers<Name extends keyof MemberEventMap>(name: Name, createEvent: () => MemberEventMap[Name][0]): void {
-    for (const listener of this.events.rawListeners(name)) void this.#call(name, listener, createEvent());
+    for (const listener of this.events.rawListeners(name)) void this.#callListener(name, listener, createEvent());
   }
 
   /** Catches errors of each listener. Otherwise a faulty listener would end the process, including its member. */
-  async #call(name: string, listener: (...event: never[]) => unknown, event: unknown): Promise<void> {
+  async #callListener(name: string, listener: (...event: never[]) => unknown, event: unknown): Promise<void> {
     try {
       await (Reflect.apply(listener, this.events, [event]) as unknown);
     } catch (error) {

@@ -18,7 +18,7 @@ function it(title: string, body: () => Promise<void>): void {
   test(title, () => untilKnown(body, closeMembers));
 }
 
-function startOne(network: LocalNetwork, id: number, joins: boolean, name = `m${id}`): Promise<Member> {
+function startTestMember(network: LocalNetwork, id: number, joins: boolean, name = `m${id}`): Promise<Member> {
   return startTrackedMember({ name, members: [{ name, id }], network, join: joins, timing: TIMING });
 }
 
@@ -38,12 +38,12 @@ const createSum = () => {
 describe('an embedded member', () => {
   it('adds a learner, makes it a voter, and replaces it in one step', async () => {
     const network = new LocalNetwork();
-    const first = await startOne(network, 1, false);
+    const first = await startTestMember(network, 1, false);
     await first.put('key', 'value');
-    const second = await startOne(network, first.membership.nextMember, true);
+    const second = await startTestMember(network, first.membership.nextMember, true);
     expect(await first.membership.add({ name: 'm2' })).toMatchObject({ id: 2, name: 'm2', votes: false });
     await first.membership.promote('m2');
-    await startOne(network, 3, true);
+    await startTestMember(network, 3, true);
     await second.membership.add({ name: 'm3' });
     await first.membership.replace('m1', 'm3');
     expect(await first.stopped).toMatchObject({ code: 'Removed' });
@@ -56,9 +56,9 @@ describe('an embedded member', () => {
 
   it('emits an event when the members change', async () => {
     const network = new LocalNetwork();
-    const first = await startOne(network, 1, false);
+    const first = await startTestMember(network, 1, false);
     await first.put('key', 'value');
-    await startOne(network, 2, true);
+    await startTestMember(network, 2, true);
     const emitted = once(first.events, 'members');
     await first.membership.add({ name: 'm2' });
     expect((await emitted)[0]).toMatchObject({ members: [{ name: 'm1' }, { name: 'm2', votes: false }] });
@@ -66,13 +66,13 @@ describe('an embedded member', () => {
 
   it('reports rejected changes as not applied, at the leader and at a follower', async () => {
     const network = new LocalNetwork();
-    const first = await startOne(network, 1, false);
+    const first = await startTestMember(network, 1, false);
     await first.put('key', 'value');
     const notApplied = { outcome: 'notApplied' };
     await expect(first.membership.add({ name: 'm9' })).rejects.toMatchObject({ ...notApplied, code: 'NotReachable' });
     await expect(first.membership.remove('m1')).rejects.toMatchObject({ ...notApplied, code: 'InvalidChange' });
     await expect(first.membership.remove('m9')).rejects.toMatchObject({ ...notApplied, code: 'MemberNotFound' });
-    const second = await startOne(network, 2, true);
+    const second = await startTestMember(network, 2, true);
     await expect(second.membership.remove('m1')).rejects.toMatchObject({
       ...notApplied,
       message: expect.stringContaining('waits to be added'),
@@ -87,9 +87,9 @@ describe('an embedded member', () => {
 
   it('adds nobody if the signal is already aborted', async () => {
     const network = new LocalNetwork();
-    const first = await startOne(network, 1, false);
+    const first = await startTestMember(network, 1, false);
     await first.put('key', 'value');
-    await startOne(network, 2, true);
+    await startTestMember(network, 2, true);
     const before = first.membership.add({ name: 'm2' }, { signal: AbortSignal.abort() });
     await expect(before).rejects.toMatchObject({ code: 'Aborted', outcome: 'notApplied' });
     expect(first.membership.list()).toHaveLength(1);

@@ -63,7 +63,7 @@ export class MembershipClient {
     const { name = '', peerHost = LOCAL_HOST, peerPort } = joiner as Partial<MemberAddresses>;
     const address = peerPort === undefined ? { host: name, port: 0 } : { host: peerHost, port: peerPort };
     const id = await this.#perform({ type: 'add', ...address }, options);
-    await this.#untilKnown(() => this.#host.clusterMembers.byId(id) !== undefined);
+    await this.#waitUntilVisible(() => this.#host.clusterMembers.byId(id) !== undefined);
     const found = this.#host.clusterMembers.byId(id);
     return found === undefined ? { id, name: `member ${id}`, votes: false } : toMemberView(found);
   }
@@ -103,7 +103,7 @@ export class MembershipClient {
   async #change(changes: readonly NumberedChange[], options?: CallOptions): Promise<void> {
     await this.#perform({ type: 'change', changes, waits: true }, options);
     const { clusterMembers } = this.#host;
-    await this.#untilKnown(() =>
+    await this.#waitUntilVisible(() =>
       changes.every(({ type, member }) => {
         const found = clusterMembers.byId(member);
         return type === 'remove' ? found === undefined : found?.votes === (type === 'promote');
@@ -115,8 +115,8 @@ export class MembershipClient {
    * Waits until this member's own list shows the change, because the caller may use it next. The change is already
    * committed, so a timeout here is not an error.
    */
-  async #untilKnown(isKnown: () => boolean): Promise<void> {
-    await this.#host.until(isKnown, { timeoutMs: PROPAGATION_TIMEOUT_MS }).catch(() => undefined);
+  async #waitUntilVisible(isVisible: () => boolean): Promise<void> {
+    await this.#host.until(isVisible, { timeoutMs: PROPAGATION_TIMEOUT_MS }).catch(() => undefined);
   }
 
   async #perform(request: MembershipRequest, options: CallOptions = {}): Promise<number> {

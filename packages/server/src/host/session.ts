@@ -18,7 +18,7 @@ export interface SessionToken {
 
 export interface SessionOptions extends CallOptions {
   /**
-   * Retries the previous operation, whose outcome is `isOutcomeUnknown`. Pass the same operation again; it is still executed
+   * Retries the previous operation, whose outcome is `unknown`. Pass the same operation again; it is still executed
    * only once. The first operation of a resumed session may be such a retry, with or without this option.
    */
   readonly retry?: boolean;

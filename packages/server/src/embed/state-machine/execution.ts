@@ -32,8 +32,8 @@ export type Applied =
   /** An immutable result, which needs no encoding. */
   | { readonly type: 'constant'; readonly result: Constant }
   /**
-   * The result is encoded, because it may alias state that changes later. `repeats` is set for a duplicate, and says
-   * which process proposed the original.
+   * The result is encoded, because it may alias state that changes later. For a duplicate command, the optional field
+   * says which process proposed the original.
    */
   | { readonly type: 'result'; readonly result: Uint8Array; readonly repeats?: 'this process' | 'another' }
   /** A session was opened or ended. */
@@ -109,39 +109,39 @@ export class Execution<Result> {
     return this.rules.agreed > FIRST_RELEASE;
   }
 
-  #execute(envelope: Envelope, context: ApplyContext, by: Origin): Applied {
+  #execute(envelope: Envelope, context: ApplyContext, proposer: Origin): Applied {
     switch (envelope.type) {
       case 'plain':
         return this.#run(envelope.command, context, this.#toApplied);
       case 'once':
-        return this.#executeOnce(envelope, context, by);
+        return this.#executeOnce(envelope, context, proposer);
       case 'open':
         this.#sessions.open(context.index);
         return { type: 'done' };
       case 'end': {
         const { session, settled } = envelope;
         const isResumedElsewhere =
-          this.#tracksProposers && settled !== undefined && this.#sessions.isContinued(session, settled, by);
+          this.#tracksProposers && settled !== undefined && this.#sessions.isContinued(session, settled, proposer);
         if (!isResumedElsewhere) this.#sessions.end(session);
         return { type: 'done' };
       }
     }
   }
 
-  #executeOnce(envelope: Extract<Envelope, { type: 'once' }>, context: ApplyContext, by: Origin): Applied {
+  #executeOnce(envelope: Extract<Envelope, { type: 'once' }>, context: ApplyContext, proposer: Origin): Applied {
     const { session, sequence, command } = envelope;
     const checksum = crc32c(command);
     const verdict = this.#sessions.classify(session, sequence, checksum);
     switch (verdict.type) {
       case 'new': {
         const result = this.#run(command, context, this.#encode);
-        const { member, boot } = by;
+        const { member, boot } = proposer;
         const record = { sequence, checksum, by: { member, boot }, isByState: this.#tracksProposers };
         this.#sessions.keep(session, record, result);
         return { type: 'result', result };
       }
       case 'repeat':
-        return duplicateResult(verdict, by);
+        return duplicateResult(verdict, proposer);
       case 'ended':
       case 'overtaken':
       case 'misused':
@@ -210,8 +210,8 @@ export class Execution<Result> {
   }
 }
 
-function duplicateResult({ result, by: first }: Extract<DedupVerdict, { type: 'repeat' }>, by: Origin): Applied {
-  const repeats = isSameProcess(first, by) ? 'this process' : 'another';
+function duplicateResult({ result, by: first }: Extract<DedupVerdict, { type: 'repeat' }>, proposer: Origin): Applied {
+  const repeats = isSameProcess(first, proposer) ? 'this process' : 'another';
   return result === null ? { type: 'forgotten', repeats } : { type: 'result', result, repeats };
 }
 

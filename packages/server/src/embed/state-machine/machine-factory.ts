@@ -8,17 +8,17 @@ export function checkedFactory<Machine extends object>(
   create: () => Machine,
   ...methods: readonly (keyof Machine & string)[]
 ): () => Machine {
-  const invalid = (problem: string): PolderError =>
+  const invalidOptionsError = (problem: string): PolderError =>
     new PolderError(
       'InvalidOptions',
       `options.stateMachine ${problem}. The member was not started. Usage: stateMachine: () => new Counter()`,
     );
-  if (/^class\b/.test(Function.prototype.toString.call(create))) throw invalid('must be a function, and is a class');
+  if (/^class\b/.test(Function.prototype.toString.call(create))) throw invalidOptionsError('must be a function, and is a class');
   return () => {
     const machine = create();
     const missing = methods.find((method) => typeof machine?.[method] !== 'function');
     if (missing === undefined) return machine;
-    throw invalid(
+    throw invalidOptionsError(
       `must return an object with the method ${missing}, and its result is ${argumentChecks.shown(machine)}`,
     );
   };

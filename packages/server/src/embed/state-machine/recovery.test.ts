@@ -6,15 +6,15 @@ import { LocalNetwork } from '../../host/local-network.ts';
 import { restoreReplicated } from './backup.ts';
 import { type Replicated, startReplicated } from './replicated.ts';
 
-type Total = Replicated<number, number, number>;
+type SumMember = Replicated<number, number, number>;
 
 const FAST_TIMING = { electionTimeoutUs: 150_000, heartbeatUs: 15_000 };
 const members = ['a', 'b', 'c'].map((name, at) => ({ name, id: at + 1 }));
 let directory = '';
 let network: LocalNetwork;
-let running: Total[] = [];
+let running: SumMember[] = [];
 
-async function start(name: string, more = {}): Promise<Total> {
+async function start(name: string, overrides = {}): Promise<SumMember> {
   let total = 0;
   const stateMachine = () => ({
     apply: (add: number) => {
@@ -34,14 +34,14 @@ async function start(name: string, more = {}): Promise<Total> {
     timing: FAST_TIMING,
     dataDirectory: join(directory, name),
     stateMachine,
-    ...more,
+    ...overrides,
   };
   const member = await startReplicated<number, number, number, number>(options);
   running.push(member);
   return member;
 }
 
-async function stop(...stopped: (Total | undefined)[]): Promise<void> {
+async function stop(...stopped: (SumMember | undefined)[]): Promise<void> {
   await Promise.all(stopped.map((member) => member?.close({ handOver: false })));
 }
 

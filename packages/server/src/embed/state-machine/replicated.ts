@@ -199,11 +199,11 @@ export class Replicated<Command, Result, View> extends HostedMember {
    * Writes this member's state to a file without blocking commands. `restoreReplicated` starts a new cluster from it.
    * The backup is linearizable; with `local: true` it is this member's possibly stale state.
    */
-  async backup(file: string, provided: CallOptions & { readonly local?: boolean } = {}): Promise<void> {
+  async backup(file: string, givenOptions: CallOptions & { readonly local?: boolean } = {}): Promise<void> {
     const usage = "replicated.backup('counter.backup', { local: true })";
     checkArgument(TEXT, file, 'file', usage);
-    checkArgument(fields({ ...WAIT_OPTIONS, local: FLAG }), provided, 'options', usage);
-    const { local = false, ...options } = provided;
+    checkArgument(fields({ ...WAIT_OPTIONS, local: FLAG }), givenOptions, 'options', usage);
+    const { local = false, ...options } = givenOptions;
     const open = (): SnapshotEncoder => this.#host.snapshot();
     await writeBackup(local ? open() : (await this.#host.whenCurrent(open, options)).value, file);
   }
@@ -349,12 +349,12 @@ export async function startReplicated<Command, Result, State, View>(
   environment: MemberEnvironment = {},
 ): Promise<Replicated<Command, Result, View>> {
   const resolved = resolveOptions(options, { ...REPLICATED_OPTIONS, ...UNSUPPORTED_OPTIONS }, 'stateMachine');
-  const { codecs: provided = {}, check, verifyDeterminism = false } = options;
+  const { codecs: givenOptions = {}, check, verifyDeterminism = false } = options;
   const create = checkedFactory(options.stateMachine, 'apply', 'snapshot', 'restore');
   const codecs = {
-    command: withCopiedInput(provided.command) ?? jsonCodec<Command>(),
-    result: withCopiedInput(provided.result) ?? jsonCodec<Result>(),
-    state: stateCodec(provided.state),
+    command: withCopiedInput(givenOptions.command) ?? jsonCodec<Command>(),
+    result: withCopiedInput(givenOptions.result) ?? jsonCodec<Result>(),
+    state: stateCodec(givenOptions.state),
   };
   const { version = 0, skipEntries: skips = [], compareStatesMs } = options;
   const machine = new ReplicatedMachine({ create, codecs, verifyDeterminism, version, skips });
@@ -369,7 +369,7 @@ export async function startReplicated<Command, Result, State, View>(
   heapBudget.start();
   host.onClose(async () => heapBudget.close());
   await host.begin();
-  const rules = { codec: provided.command, check, isRead: machine.readsCommands };
+  const rules = { codec: givenOptions.command, check, isRead: machine.readsCommands };
   return new Replicated(host, {
     encode: (command) => {
       heapBudget.check();

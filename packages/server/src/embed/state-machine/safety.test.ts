@@ -20,13 +20,13 @@ import {
   startReplicated,
 } from '../../index.ts';
 
-interface Change {
+interface Increment {
   readonly add: number;
 }
 
-type CounterOptions = ReplicatedOptions<Change, number, number, { total: number }>;
+type CounterOptions = ReplicatedOptions<Increment, number, number, { total: number }>;
 type Options = Partial<CounterOptions>;
-type Counter = Replicated<Change, number, { total: number }>;
+type Counter = Replicated<Increment, number, { total: number }>;
 
 afterEach(closeMembers);
 
@@ -35,7 +35,7 @@ function machine(factor = 1) {
   return () => {
     const state = { total: 0 };
     return {
-      apply: ({ add }: Change, { version = 0 }: ApplyContext): number => {
+      apply: ({ add }: Increment, { version = 0 }: ApplyContext): number => {
         if (add < 0) throw new RangeError('not negative');
         state.total += add * factor * (version + 1);
         return state.total;
@@ -74,7 +74,7 @@ describe('a command', () => {
       circular,
     ];
     for (const command of commands) {
-      const proposal = counter.propose(command as unknown as Change);
+      const proposal = counter.propose(command as unknown as Increment);
       await expect(proposal).rejects.toMatchObject({ code: 'InvalidCommand', outcome: 'notApplied' });
     }
     expect(await counter.propose({ add: 1 })).toBe(1);
@@ -82,7 +82,7 @@ describe('a command', () => {
 
   it('is rejected if its codec cannot decode it', async () => {
     const command = {
-      encode: ({ add }: Change) => Uint8Array.of(add),
+      encode: ({ add }: Increment) => Uint8Array.of(add),
       decode: ([add = 0]: Uint8Array) => {
         if (add > 9) throw new RangeError('no digit');
         return { add };
@@ -119,7 +119,7 @@ describe('a command', () => {
   });
 
   it('does not stop the members if the user’s check rejects it', async () => {
-    const check = ({ add }: Change): void => {
+    const check = ({ add }: Increment): void => {
       if (add < 0) throw new RangeError('only more');
     };
     const { leader, followers } = await startCounters(() => ({ check }));
@@ -229,7 +229,7 @@ describe('members with different code', () => {
   });
 
   /** Lets the members compare their states several times. Returns the error that stopped a member, or null. */
-  async function afterComparisons({ leader, members }: Cluster<Counter>): Promise<Error | null> {
+  async function runComparisons({ leader, members }: Cluster<Counter>): Promise<Error | null> {
     let error: Error | null = null;
     for (const member of members) void member.stopped.then((reason) => (error = reason));
     // Each comparison adds an entry.
@@ -250,7 +250,7 @@ describe('members with different code', () => {
       version: name === 'c' ? 1 : 0,
       compareStatesMs: 5,
     }));
-    expect(await afterComparisons(all)).toBeNull();
+    expect(await runComparisons(all)).toBeNull();
   });
 
   it('`digest` is compared instead of the snapshot, if the state machine has one', async () => {
@@ -260,7 +260,7 @@ describe('members with different code', () => {
       return { ...rest, view, snapshot: padded, digest: () => String(view().total) };
     };
     const all = await startCounters((name) => ({ stateMachine: machineFactory(name), compareStatesMs: 5 }));
-    expect(await afterComparisons(all)).toBeNull();
+    expect(await runComparisons(all)).toBeNull();
   });
 
   it('the cluster moves to a newer version only once all members support it', async () => {

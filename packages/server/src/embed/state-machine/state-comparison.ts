@@ -22,7 +22,10 @@ const MAX_COST_FRACTION = 0.01;
 /** Encoding a larger state blocks long enough to risk an election, so it is done only if `compareStatesMs` is set. */
 const MAX_STATE_BYTES = 16 * 1024 * 1024;
 const DEFAULT_INTERVAL_MS = 5_000;
-/** A no-op: it ends session 0, which cannot exist, because a session's id is the index of the entry that opened it. */
+/**
+ * A no-op command: it ends client session 0, which cannot exist, because a session's id is the index of the entry that
+ * opened it.
+ */
 const NO_OP = encodeEnvelope({ type: 'end', session: 0 });
 
 type ComparisonHost = Pick<
@@ -30,7 +33,7 @@ type ComparisonHost = Pick<
   'options' | 'clusterMembers' | 'status' | 'openChannel' | 'onClose' | 'propose' | 'onStopped' | 'reportDivergence'
 >;
 
-interface Comparable {
+interface ComparableMachine {
   readonly rules: { readonly supported: number };
   /** Whether different digests prove that two states differ. */
   readonly isComparable: boolean;
@@ -52,8 +55,8 @@ interface Frame {
 
 export class StateComparison {
   readonly #host: ComparisonHost;
-  readonly #machine: Comparable;
-  readonly #everyMs: number;
+  readonly #machine: ComparableMachine;
+  readonly #intervalMs: number;
   readonly #maxStateBytes: number;
   readonly #network: Network;
   /** Whether a member stops if its state differs, rather than only warning. */
@@ -63,20 +66,20 @@ export class StateComparison {
   readonly #digests = new Map<number, number>();
   #isReported = false;
   #hasWarned = false;
-  #notBeforeMs = 0;
+  #nextRoundAtMs = 0;
 
   /** If `everyMs` is undefined, states are compared every 5 s, as long as they are small. */
-  constructor(host: ComparisonHost, machine: Comparable, everyMs: number | undefined) {
+  constructor(host: ComparisonHost, machine: ComparableMachine, everyMs: number | undefined) {
     this.#host = host;
     this.#machine = machine;
-    this.#everyMs = everyMs ?? DEFAULT_INTERVAL_MS;
+    this.#intervalMs = everyMs ?? DEFAULT_INTERVAL_MS;
     this.#stopsOnMismatch = everyMs !== undefined || machine.isComparable;
     this.#maxStateBytes = everyMs === undefined ? MAX_STATE_BYTES : Number.POSITIVE_INFINITY;
     this.#network = host.openChannel(CHANNELS.hashes, (from, _, bytes) => this.#onFrame(from, bytes));
   }
 
   start(): void {
-    const timer = setInterval(() => this.#startRound(), this.#everyMs);
+    const timer = setInterval(() => this.#startRound(), this.#intervalMs);
     timer.unref();
     this.#host.onClose(async () => clearInterval(timer));
   }
@@ -84,7 +87,7 @@ export class StateComparison {
   /** Starts a comparison. Only the leader does, and only if something was applied since the last one. */
   #startRound(): void {
     const { role, appliedIndex, lastIndex } = this.#host.status();
-    if (role !== 'leader' || appliedIndex <= this.#index || performance.now() < this.#notBeforeMs) return;
+    if (role !== 'leader' || appliedIndex <= this.#index || performance.now() < this.#nextRoundAtMs) return;
     if (this.#host.clusterMembers.members.length < 2 || this.#machine.isLargerThan(this.#maxStateBytes)) return;
     this.#send({ index: lastIndex + 1, digest: null });
     this.#joinRound(lastIndex + 1);
@@ -111,11 +114,11 @@ export class StateComparison {
       // Ignore the error. If it persists, the next snapshot fails and stops the member.
       return;
     }
-    this.#digest(index, encoding, hash, performance.now() - startMs).catch(() => undefined);
+    this.#finishDigest(index, encoding, hash, performance.now() - startMs).catch(() => undefined);
   }
 
   /** Encodes the copied state in steps, so that other work continues. */
-  async #digest(index: number, encoding: StateEncoding, hash: Hash, copiedInMs: number): Promise<void> {
+  async #finishDigest(index: number, encoding: StateEncoding, hash: Hash, copiedInMs: number): Promise<void> {
     let costMs = copiedInMs;
     for (let hasMore = true; hasMore; await setImmediate()) {
       const startMs = performance.now();
@@ -124,7 +127,7 @@ export class StateComparison {
       hasMore = piece !== null;
       costMs += performance.now() - startMs;
     }
-    this.#notBeforeMs = performance.now() + costMs / MAX_COST_FRACTION;
+    this.#nextRoundAtMs = performance.now() + costMs / MAX_COST_FRACTION;
     if (index !== this.#index) return;
     const digest = hash.digest().readUIntBE(0, DIGEST_BYTES);
     this.#send({ index, digest });

@@ -65,7 +65,7 @@ describe('the snapshot of a state machine', () => {
   it('reflects the entry at which it was opened, while commands keep changing a large state', () => {
     const { machine, add, texts } = newList();
     // Add enough data that the state is copied in several steps.
-    for (let countTicks = 0; countTicks < 100; countTicks++) add('a'.repeat(60_000));
+    for (let i = 0; i < 100; i++) add('a'.repeat(60_000));
     const before = texts();
     const source = machine.openSnapshot();
     expect(machine.mayApply).toBe(false);

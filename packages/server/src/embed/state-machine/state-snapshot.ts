@@ -19,8 +19,8 @@ export class StateSnapshot implements SnapshotSource {
   #encoding: StateEncoding | null;
   #pieces: Uint8Array[] = [];
   /** The unread part of the current piece. */
-  #current: Uint8Array = EMPTY_BYTES;
-  #next = 0;
+  #currentPiece: Uint8Array = EMPTY_BYTES;
+  #nextPieceIndex = 0;
 
   constructor(index: number, head: Uint8Array, encoding: StateEncoding) {
     this.index = index;
@@ -45,7 +45,7 @@ export class StateSnapshot implements SnapshotSource {
       return false;
     }
     this.#encoding = null;
-    this.#current = this.#start(this.#pieces.reduce((sum, { length }) => sum + length, 0));
+    this.#currentPiece = this.#start(this.#pieces.reduce((sum, { length }) => sum + length, 0));
     return true;
   }
 
@@ -66,9 +66,9 @@ export class StateSnapshot implements SnapshotSource {
     }
     const parts: Uint8Array[] = [];
     for (let remaining = maxBytes; remaining > 0; ) {
-      if (this.#current.length === 0 && !this.#advance()) break;
-      const part = this.#current.subarray(0, remaining);
-      this.#current = this.#current.subarray(part.length);
+      if (this.#currentPiece.length === 0 && !this.#advance()) break;
+      const part = this.#currentPiece.subarray(0, remaining);
+      this.#currentPiece = this.#currentPiece.subarray(part.length);
       parts.push(part);
       remaining -= part.length;
     }
@@ -76,11 +76,11 @@ export class StateSnapshot implements SnapshotSource {
   }
 
   #advance(): boolean {
-    const piece = this.#pieces[this.#next];
+    const piece = this.#pieces[this.#nextPieceIndex];
     if (piece === undefined) return false;
-    this.#current = piece;
+    this.#currentPiece = piece;
     // Release the memory of what was read.
-    this.#pieces[this.#next++] = EMPTY_BYTES;
+    this.#pieces[this.#nextPieceIndex++] = EMPTY_BYTES;
     return true;
   }
 
@@ -88,14 +88,14 @@ export class StateSnapshot implements SnapshotSource {
     while (!this.prepare()) {
       // If the caller skipped `prepare`, encode the whole state now.
     }
-    return concatBytes([this.#current, ...this.#pieces]);
+    return concatBytes([this.#currentPiece, ...this.#pieces]);
   }
 
   close(): void {
     this.#encoding = null;
     this.#pieces = [];
     this.#head = EMPTY_BYTES;
-    this.#current = EMPTY_BYTES;
+    this.#currentPiece = EMPTY_BYTES;
   }
 }
 
@@ -120,7 +120,7 @@ export class StateStage<Head> implements SnapshotStage {
   readonly #parts: SnapshotParts<Head>;
   /** The buffered start of the snapshot, until the header is complete. */
   #start: Uint8Array[] = [];
-  #startBytes = 0;
+  #bufferedBytes = 0;
   /** Number of buffered bytes at which to retry parsing the header. */
   #retryAtBytes = LENGTH_BYTES;
   #state: IncomingState<Head> | null = null;
@@ -134,8 +134,8 @@ export class StateStage<Head> implements SnapshotStage {
   write(bytes: Uint8Array): void {
     if (this.#state !== null) return this.#decode(this.#state, bytes);
     this.#start.push(bytes.slice());
-    this.#startBytes += bytes.length;
-    if (this.#startBytes >= this.#retryAtBytes) this.#readStart();
+    this.#bufferedBytes += bytes.length;
+    if (this.#bufferedBytes >= this.#retryAtBytes) this.#readStart();
   }
 
   #readStart(): void {
