@@ -4,7 +4,7 @@
  */
 import { types } from 'node:util';
 
-/** Also recognizes arrays from another realm, such as a test runner's. */
+/** Unlike `instanceof`, this also recognizes arrays from another realm, such as a test runner's. */
 export const { isUint8Array } = types;
 
 /**
@@ -20,8 +20,8 @@ function clone(value: unknown, copies: Map<object, unknown>): unknown {
   if (typeof value !== 'object' || value === null) return value;
   if (ArrayBuffer.isView(value)) return cloneView(value);
   if (value instanceof Date) return new Date(value);
-  const known = copies.get(value);
-  if (known !== undefined) return known;
+  const existingCopy = copies.get(value);
+  if (existingCopy !== undefined) return existingCopy;
   if (Array.isArray(value)) {
     const copy: unknown[] = [];
     copies.set(value, copy);

@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers/promises';
 
-let last: Promise<void> = Promise.resolve();
+let lastYield: Promise<void> = Promise.resolve();
 
 /**
  * Yields to the event loop. Long-running work awaits this after each step, so that pending requests, messages and disk
@@ -8,6 +8,6 @@ let last: Promise<void> = Promise.resolve();
  * one.
  */
 export function yieldToEventLoop(): Promise<void> {
-  last = last.then(() => setImmediate());
-  return last;
+  lastYield = lastYield.then(() => setImmediate());
+  return lastYield;
 }

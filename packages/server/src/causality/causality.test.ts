@@ -33,7 +33,7 @@ beforeEach(() => {
 afterEach(async () => {
   vi.restoreAllMocks();
   syncBuiltinESMExports();
-  for (const createService of services) createService.close();
+  for (const service of services) service.close();
   await Promise.all(servers.map((server) => new Promise((resolve) => server.close(resolve).closeAllConnections())));
 });
 
@@ -78,18 +78,18 @@ test.each(['header', 'baggage'] as const)(
     const ordersUrl = await serve(
       orders.handle((_request, response) => {
         void (async () => {
-          const fetched = await causalFetch(`${stockUrl}/reserve?secret=1`, {
+          const reply = await causalFetch(`${stockUrl}/reserve?secret=1`, {
             method: 'POST',
             headers: { baggage: 'a=b' },
           });
-          logEvent(`heard ${await fetched.text()}`, { key: 'order 17' });
+          logEvent(`heard ${await reply.text()}`, { key: 'order 17' });
           response.writeHead(201, { 'x-done': 'yes' }).end();
         })();
       }),
     );
-    const fetched = await fetch(`${ordersUrl}/buy`, { method: 'POST' });
-    expect([fetched.status, fetched.headers.get('x-done')]).toEqual([201, 'yes']);
-    expect(fetched.headers.get(propagation === 'header' ? 'polder-clock' : 'baggage')).toContain('orders:5|stock:3');
+    const reply = await fetch(`${ordersUrl}/buy`, { method: 'POST' });
+    expect([reply.status, reply.headers.get('x-done')]).toEqual([201, 'yes']);
+    expect(reply.headers.get(propagation === 'header' ? 'polder-clock' : 'baggage')).toContain('orders:5|stock:3');
     const events = readLog('orders', 'stock');
     expect(eventTexts(events, 'orders')).toEqual([
       'receive POST /buy',
@@ -161,10 +161,10 @@ test('a log that cannot be written stops permanently and reports why, while the 
   expect(stock.log('starts')).not.toBeNull();
   disk.full = true;
   const url = await serve(stock.handle((_request, response) => void response.end('fine')));
-  const fetched = await fetch(url);
-  expect(await fetched.text()).toBe('fine');
+  const reply = await fetch(url);
+  expect(await reply.text()).toBe('fine');
   expect(stock.failure).toEqual(new Error('ENOSPC'));
-  expect(fetched.headers.get('polder-clock')).toBeNull();
+  expect(reply.headers.get('polder-clock')).toBeNull();
   // Half a line may have been written, which would make later lines unreadable.
   disk.full = false;
   expect(stock.log('goes on')).toBeNull();

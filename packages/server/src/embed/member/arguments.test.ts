@@ -8,7 +8,7 @@ import {
   writeEtcdFile,
 } from '../../index.ts';
 
-/** Casts an argument that only an untyped caller could pass. */
+/** Casts a value of the wrong type, as a JavaScript caller could pass it. */
 const untyped = (value?: unknown) => value as never;
 
 class Counter {

@@ -9,11 +9,11 @@ export function writeCertificateMetrics(
   out: Exposition,
 ): void {
   const write = (name: string, help: string, expiry: (certificates: Certificates) => number | null): void => {
-    const known = Object.entries(ports).flatMap(([port, certificates]) => {
+    const samples = Object.entries(ports).flatMap(([port, certificates]) => {
       const seconds = certificates === null ? null : expiry(certificates);
       return seconds === null ? [] : [[{ port }, seconds] as const];
     });
-    if (known.length > 0) out.gauge(name, help, known);
+    if (samples.length > 0) out.gauge(name, help, samples);
   };
   write('polder_certificate_expires_seconds', 'Expiry of the current certificate, in seconds since 1970.', (each) =>
     each.expiresSeconds(),

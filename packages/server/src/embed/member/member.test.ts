@@ -149,7 +149,7 @@ describe('a member', () => {
     await expect(start(await loopbackMembers(1), 'm9')).rejects.toMatchObject({ code: 'UnknownMember' });
   });
 
-  it('stops and releases its directory even if its store cannot be closed, and says why', async () => {
+  it('stops and releases its directory even if its store cannot be closed, and reports the error', async () => {
     const createStorage = (options: LmdbStorageOptions): LmdbStorage => {
       const storage = new LmdbStorage(options);
       const close = storage.close.bind(storage);

@@ -272,7 +272,8 @@ function writeMachineMetrics({ versions, rules }: KvMachine, out: Exposition): v
 }
 
 /**
- * Starts the registers. A member that was added after bootstrap serves them only once the cluster has agreed to that.
+ * Starts the register service. A member that joined after bootstrap serves registers only once the cluster has agreed
+ * that it may.
  */
 async function startRegisters(
   host: KvHost,
@@ -296,7 +297,7 @@ async function startRegisters(
 function createSpaceMonitor(
   host: KvHost,
   { consensus, quotaBytes = protocolOf(consensus).signs ? PBFT_QUOTA_BYTES : QUOTA_BYTES }: MemberOptions,
-  { space: given }: MemberEnvironment,
+  { space: spaceOverrides }: MemberEnvironment,
   { registersBytes, isAlarmed }: { readonly registersBytes: () => number; readonly isAlarmed: () => boolean },
 ): SpaceMonitor {
   const { dataDirectory = null, logger } = host.options;
@@ -327,7 +328,7 @@ function createSpaceMonitor(
       // accepts.
       if (host.status().role === 'leader') host.transferLeadership().catch(() => undefined);
     },
-    ...given,
+    ...spaceOverrides,
   });
   host.onClose(async () => space.stop());
   return space;
@@ -383,7 +384,7 @@ async function listen(
     healthUrls,
     watchProgressMs,
     pages,
-    ...served
+    ...storeServices
   }: ClientPortConfig,
 ): Promise<string | null> {
   const { self, logger, certificates } = host.options;
@@ -406,7 +407,7 @@ async function listen(
     breakable && host.tcp !== null
       ? createLinkFaults(host.clusterMembers, self, host.tcp, (lie) => host.corrupt(lie))
       : null;
-  const services: MemberServices = { ...served, membership: host.changes, faults };
+  const services: MemberServices = { ...storeServices, membership: host.changes, faults };
   const listener = await startClientListener({
     ...services,
     host: bindAddress.host,

@@ -30,11 +30,11 @@ export async function resetPassword(
   checkArgument(PASSWORD, password, 'password', usage);
   checkArgument(SIGNAL, signal, 'signal', usage);
   const hash = await new Passwords().hash(password, signal);
-  const added = await propose(member, { do: 'addUser', user, password: hash }, signal);
-  if (added.type === 'error') {
-    if (added.code !== 'userExists') throw toGrpcError(added.code);
-    const found = await execute(member, { do: 'getUser', user }, signal);
-    if (found.type === 'names' && found.hasPassword === false) throw noPasswordError(user);
+  const addResult = await propose(member, { do: 'addUser', user, password: hash }, signal);
+  if (addResult.type === 'error') {
+    if (addResult.code !== 'userExists') throw toGrpcError(addResult.code);
+    const userInfo = await execute(member, { do: 'getUser', user }, signal);
+    if (userInfo.type === 'names' && userInfo.hasPassword === false) throw noPasswordError(user);
     await execute(member, { do: 'changePassword', user, password: hash }, signal);
   }
   await execute(member, { do: 'grantRole', user, role: ROOT }, signal);

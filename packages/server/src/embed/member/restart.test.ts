@@ -57,7 +57,7 @@ describe.each([
   { consensus: 'raft', storage: 'memory' },
   { consensus: 'paxos', storage: 'lmdb' },
 ] as const)('a member of a cluster with $consensus and its storage in $storage', (variant) => {
-  it('serves no client from its stale state after a restart, but waits until it has caught up', async () => {
+  it('waits until it has caught up after a restart, instead of serving clients from stale state', async () => {
     const members = await threeMembers();
     const startC = () => start({ name: 'c', members, network, timing: NO_ELECTIONS, ...variant });
     const others = ['a', 'b'].map((name) => start({ name, members, network, ...variant }));

@@ -20,14 +20,14 @@ const TYPE_BYTES = 1;
  * encoding.
  */
 const SHARED_BYTES = 32 * 1024;
-const shared = new ByteWriter(SHARED_BYTES);
+const sharedWriter = new ByteWriter(SHARED_BYTES);
 
 /** Copies a command into an envelope of the type `plain`. */
 export function encodePlain(command: Uint8Array): Uint8Array {
-  shared.clear();
-  shared.u8(TYPES.indexOf('plain'));
-  shared.raw(command);
-  return shared.take();
+  sharedWriter.clear();
+  sharedWriter.u8(TYPES.indexOf('plain'));
+  sharedWriter.raw(command);
+  return sharedWriter.take();
 }
 
 /** Extracts the command from a plain envelope without copying it. */

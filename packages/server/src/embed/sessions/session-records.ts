@@ -33,7 +33,7 @@ export type DedupVerdict =
   | { readonly type: 'new' }
   | { readonly type: 'repeat'; readonly result: Uint8Array | null; readonly by: Origin | null }
   | { readonly type: 'ended' }
-  /** Later commands were executed, so it is unknown whether this one was. */
+  /** The session has executed later commands, so it is unknown whether this one was executed. */
   | { readonly type: 'overtaken' }
   /** Another command already has this sequence number. */
   | { readonly type: 'misused' };

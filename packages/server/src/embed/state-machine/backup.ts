@@ -189,7 +189,7 @@ async function restoreOnDisk(
   }
 }
 
-/** Returns the commit record for a restored state, which counts as having applied everything up to the first index. */
+/** Returns the commit record for a restored state. The record says that all entries up to `FIRST_INDEX` are applied. */
 export function firstRecord(term: number, version?: number): Uint8Array {
   const writer = new ByteWriter();
   writer.varint(term);

@@ -349,12 +349,12 @@ export async function startReplicated<Command, Result, State, View>(
   environment: MemberEnvironment = {},
 ): Promise<Replicated<Command, Result, View>> {
   const resolved = resolveOptions(options, { ...REPLICATED_OPTIONS, ...UNSUPPORTED_OPTIONS }, 'stateMachine');
-  const { codecs: givenOptions = {}, check, verifyDeterminism = false } = options;
+  const { codecs: customCodecs = {}, check, verifyDeterminism = false } = options;
   const create = checkedFactory(options.stateMachine, 'apply', 'snapshot', 'restore');
   const codecs = {
-    command: withCopiedInput(givenOptions.command) ?? jsonCodec<Command>(),
-    result: withCopiedInput(givenOptions.result) ?? jsonCodec<Result>(),
-    state: stateCodec(givenOptions.state),
+    command: withCopiedInput(customCodecs.command) ?? jsonCodec<Command>(),
+    result: withCopiedInput(customCodecs.result) ?? jsonCodec<Result>(),
+    state: stateCodec(customCodecs.state),
   };
   const { version = 0, skipEntries: skips = [], compareStatesMs } = options;
   const machine = new ReplicatedMachine({ create, codecs, verifyDeterminism, version, skips });
@@ -369,7 +369,7 @@ export async function startReplicated<Command, Result, State, View>(
   heapBudget.start();
   host.onClose(async () => heapBudget.close());
   await host.begin();
-  const rules = { codec: givenOptions.command, check, isRead: machine.readsCommands };
+  const rules = { codec: customCodecs.command, check, isRead: machine.readsCommands };
   return new Replicated(host, {
     encode: (command) => {
       heapBudget.check();

@@ -17,8 +17,8 @@ export interface StateDecoding<State> {
 const PART_BYTES = 2 ** 18;
 
 const [QUOTE, BACKSLASH, COMMA] = [0x22, 0x5c, 0x2c];
-const [LIST, OBJECT] = [0x5b, 0x7b];
-const [LIST_END, OBJECT_END] = [0x5d, 0x7d];
+const [OPEN_BRACKET, OPEN_BRACE] = [0x5b, 0x7b];
+const [CLOSE_BRACKET, CLOSE_BRACE] = [0x5d, 0x7d];
 /** Longest escape sequence in a string: `\ud83d`. */
 const ESCAPE_BYTES = 6;
 
@@ -80,8 +80,8 @@ export class JsonDecoding implements StateDecoding<unknown> {
         const close = endOfString(bytes, at);
         if (close === -1) break;
         at = close;
-      } else if (byte === LIST || byte === OBJECT) this.#depth++;
-      else if (byte === LIST_END || byte === OBJECT_END) {
+      } else if (byte === OPEN_BRACKET || byte === OPEN_BRACE) this.#depth++;
+      else if (byte === CLOSE_BRACKET || byte === CLOSE_BRACE) {
         if (this.#depth === 0) return this.#close(at);
         this.#depth--;
       } else if (byte === COMMA && this.#depth === 0) end = at;
@@ -136,8 +136,8 @@ export class JsonDecoding implements StateDecoding<unknown> {
       start = end + 1;
     }
     const first = this.#rest[start];
-    if (first !== LIST && first !== OBJECT && first !== QUOTE) return false;
-    this.#open.push({ value: first === OBJECT ? {} : [], pieces: first === QUOTE ? [] : null, name });
+    if (first !== OPEN_BRACKET && first !== OPEN_BRACE && first !== QUOTE) return false;
+    this.#open.push({ value: first === OPEN_BRACE ? {} : [], pieces: first === QUOTE ? [] : null, name });
     this.#rest = this.#rest.subarray(start + 1);
     [this.#scanOffset, this.#depth] = [0, 0];
     return true;

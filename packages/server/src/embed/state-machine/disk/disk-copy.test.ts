@@ -26,33 +26,33 @@ describe('the sender of a copy', () => {
   test.each([1, 5, 1_000])(
     'lets the state machine reuse one buffer for all pieces, in reads of %i bytes',
     async (size) => {
-      function* reusing(): Generator<Uint8Array> {
+      function* reuseOneBuffer(): Generator<Uint8Array> {
         const buffer = Buffer.alloc(3);
         for (const value of [1, 2, 3]) yield buffer.fill(value);
       }
-      expect(await decode(encode(reusing(), size))).toEqual(PIECES);
+      expect(await decode(encode(reuseOneBuffer(), size))).toEqual(PIECES);
     },
   );
 
   test('reports an error of the state machine as SnapshotFailed', () => {
     const cause = new Error('file is gone');
-    function* failing(): Generator<Uint8Array> {
+    function* failAfterPieces(): Generator<Uint8Array> {
       yield* PIECES;
       throw cause;
     }
-    expect(() => encode(failing())).toThrow(expect.objectContaining({ code: 'SnapshotFailed', cause }));
+    expect(() => encode(failAfterPieces())).toThrow(expect.objectContaining({ code: 'SnapshotFailed', cause }));
   });
 
   test('lets the state machine release a copy that is abandoned', () => {
     let isReleased = false;
-    function* holding(): Generator<Uint8Array> {
+    function* trackRelease(): Generator<Uint8Array> {
       try {
         yield* PIECES;
       } finally {
         isReleased = true;
       }
     }
-    const source = new CopySource(1, holding());
+    const source = new CopySource(1, trackRelease());
     expect(isReleased).toBe(false);
     source.close();
     expect(isReleased).toBe(true);

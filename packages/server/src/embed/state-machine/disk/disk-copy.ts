@@ -1,10 +1,10 @@
 /**
- * Sends a state on disk to another member as a stream of pieces. The state machine that wrote the pieces reads them
- * again, each one whole. Two copies of one state may have different bytes, so the stream ends with a digest of all
- * pieces: a mix of two copies is always detected.
+ * Streams a disk-backed state to another member. The receiving state machine gets the same pieces that the sending one
+ * produced. Two copies of one state may have different bytes, so the stream ends with a digest of all pieces, which
+ * detects a mix of two copies.
  *
- *   length (4, little-endian), piece ─┐        0 (4), SHA-256 of everything before (32)
- *   └─────────── repeated ────────────┘
+ * Format: for each piece, its length (4 bytes, little-endian) and its bytes. Then a length of 0, and the SHA-256 of
+ * everything before it (32 bytes).
  */
 import { createHash, type Hash } from 'node:crypto';
 import { assert, isCorruptStore, PolderError, type SnapshotSource } from '@polder/core';

@@ -94,7 +94,7 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
   #loading: DiskStateMachine<Command, Result, View> | null = null;
   /** Name of the state's directory, even if it could not be opened. */
   #store = '';
-  /** The state-machine version, which is also needed while no state is open. */
+  /** Tracks the state-machine version, which is needed even while no state is open. */
   #rules: RulesVersion;
   readonly setAside?: (token: number) => void;
 
@@ -274,7 +274,7 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
       await mkdir(path);
       const [machine, copy] = [this.#options.create(), new CopyReceiver()];
       const restored = machine.restore(path, copy);
-      // A failure is reported by the operation that waits for the restored state.
+      // A failure is reported later, by the operation that awaits `restored`.
       restored.catch(() => copy.drop());
       return () => {
         this.#staging = { name: store, machine, copy, restored };

@@ -65,7 +65,7 @@ const SHORT_LOG = { snapshotEntries: 10, trailingEntries: 1, checkpoints: { chec
 async function start(
   name: string,
   sizes: MemberEnvironment['sizes'] = SHORT_LOG,
-  more = {},
+  extraOptions = {},
 ): Promise<Replicated<string, number, readonly string[]>> {
   const options = {
     name,
@@ -73,7 +73,7 @@ async function start(
     network,
     dataDirectory: join(directory, name),
     stateMachine: () => new Words(),
-    ...more,
+    ...extraOptions,
   };
   const member = await startReplicatedOnDisk(options, { sizes });
   running.push(member);
