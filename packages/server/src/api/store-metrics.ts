@@ -5,8 +5,8 @@ import type { Store } from '../store/store.ts';
 import { ETCD_VERSION } from './etcd/errors.ts';
 
 /**
- * Writes a store's metrics, which have the same sources as `polder status` and etcd's Status. `usage` is null if the
- * store is in memory.
+ * Writes a store's metrics. Their values match those of `polder status` and etcd's Status. `usage` is null if the store
+ * is in memory.
  */
 export function writeStoreMetrics(store: Store, usage: StorageUsage | null, out: Exposition): void {
   const status = store.status();
@@ -35,8 +35,7 @@ export function writeStoreMetrics(store: Store, usage: StorageUsage | null, out:
     'Peers with a working connection in both directions.',
     status.peersReachable.length,
   );
-  // As in etcd, the quota limits the total size. Free pages of the file are reused, so they do not count as
-  // fragmentation.
+  // As in etcd, the quota limits the total size. The file's free pages are reused, so the size in use equals the total.
   out.gauge('etcd_mvcc_db_total_size_in_bytes', 'Size of the data, which the quota limits.', status.sizeBytes);
   out.gauge('etcd_mvcc_db_total_size_in_use_in_bytes', 'The same: all of it is in use.', status.sizeBytes);
   if (usage !== null) {

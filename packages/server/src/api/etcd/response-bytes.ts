@@ -18,27 +18,27 @@ const LENGTH_DELIMITED = 2;
 const EMPTY = new Uint8Array(0);
 /** The constant fields of a delete event's `KeyValue`. Only the key and revision vary. */
 const DELETED = { createRevision: 0, version: 0, value: EMPTY, lease: NO_LEASE };
-/** Reused buffer. */
-const out = new ByteWriter(4 * 1024);
+/** A write buffer that all encoders in this file reuse. */
+const writer = new ByteWriter(4 * 1024);
 
 export function putResponseBytes(response: PutResponse, header: HeaderFields): Uint8Array {
-  out.clear();
+  writer.clear();
   writeHeader(header);
   if (response.prevKv !== null) writeKeyValue(2, response.prevKv);
-  return out.finish();
+  return writer.finish();
 }
 
 export function rangeResponseBytes(response: RangeResponse, header: HeaderFields): Uint8Array {
-  out.clear();
+  writer.clear();
   writeHeader(header);
   for (const pair of response.kvs) writeKeyValue(2, pair);
   writeRangeEnd(response);
-  return out.finish();
+  return writer.finish();
 }
 
 /** Encodes the `events` field of a `WatchResponse`. */
 export function eventsBytes(events: readonly WatchEvent[]): Uint8Array {
-  out.clear();
+  writer.clear();
   for (const event of events) {
     const { key, revision: modRevision, previous } = event;
     const isPut = event.type === 'put';
@@ -48,40 +48,40 @@ export function eventsBytes(events: readonly WatchEvent[]): Uint8Array {
     writeKeyValue(2, kv);
     if (previous !== null) writeKeyValue(3, previous);
   }
-  return out.finish();
+  return writer.finish();
 }
 
 /** Returns the fields of a `WatchResponse` before its events. */
 export function watchStartBytes(header: HeaderFields, watchId: bigint, isFragment: boolean): Uint8Array {
-  out.clear();
+  writer.clear();
   writeHeader(header);
-  out.raw(encodeBigIntField(2, BigInt.asUintN(64, watchId)));
+  writer.raw(encodeBigIntField(2, BigInt.asUintN(64, watchId)));
   writeNumber(7, isFragment ? 1 : 0);
-  return out.finish();
+  return writer.finish();
 }
 
 /** Returns the fields of a `SnapshotResponse` that precede its blob. */
 export function backupStartBytes(remainingBytes: number, blobBytes: number): Uint8Array {
-  out.clear();
+  writer.clear();
   writeNumber(2, remainingBytes);
   // The version that can restore the file. Fields may come in any order.
   writeBytes(4, utf8(ETCD_VERSION));
   writeTag(3, blobBytes);
-  return out.finish();
+  return writer.finish();
 }
 
-// ── the same response in parts ──────────────────────────────────────────────────────────────────────────────────
+// ── parts of a response ─────────────────────────────────────────────────────────────────────────────────────────
 
 export function headerBytes(header: HeaderFields): Uint8Array {
-  out.clear();
+  writer.clear();
   writeHeader(header);
-  return out.finish();
+  return writer.finish();
 }
 
 export function pairsBytes(field: number, pairs: readonly KeyValue[]): Uint8Array {
-  out.clear();
+  writer.clear();
   for (const pair of pairs) writeKeyValue(field, pair);
-  return out.finish();
+  return writer.finish();
 }
 
 /** Returns the encoded size of the key-value pairs, without encoding them. */
@@ -90,22 +90,22 @@ export function pairsSize(pairs: readonly KeyValue[]): number {
 }
 
 export function rangeEndBytes(response: Pick<RangeResponse, 'more' | 'count'>): Uint8Array {
-  out.clear();
+  writer.clear();
   writeRangeEnd(response);
-  return out.finish();
+  return writer.finish();
 }
 
 /** Returns the tag and length prefix of a length-delimited field. */
 export function prefixBytes(field: number, length: number): Uint8Array {
-  out.clear();
+  writer.clear();
   writeTag(field, length);
-  return out.finish();
+  return writer.finish();
 }
 
 export function numberBytes(field: number, value: number): Uint8Array {
-  out.clear();
+  writer.clear();
   writeNumber(field, value);
-  return out.finish();
+  return writer.finish();
 }
 
 function writeRangeEnd({ more, count }: Pick<RangeResponse, 'more' | 'count'>): void {
@@ -116,7 +116,7 @@ function writeRangeEnd({ more, count }: Pick<RangeResponse, 'more' | 'count'>): 
 function writeHeader({ clusterId, memberId, revision, term }: HeaderFields): void {
   const ids = encodeIds(clusterId, memberId);
   writeTag(1, ids.length + numberSize(revision) + numberSize(term));
-  out.raw(ids);
+  writer.raw(ids);
   writeNumber(3, revision);
   writeNumber(4, term);
 }
@@ -131,7 +131,7 @@ function writeKeyValue(field: number, pair: KeyValue): void {
   writeNumber(3, modRevision);
   writeNumber(4, version);
   writeBytes(5, value);
-  out.raw(leaseField);
+  writer.raw(leaseField);
 }
 
 /** Returns the encoded size of a `KeyValue` field, including its tag and length prefix. */
@@ -168,20 +168,20 @@ function encodeBigIntField(field: number, value: bigint): Uint8Array {
 // ── fields; default values are omitted ────────────────────────────────────────────────────────────────────────
 
 function writeTag(field: number, length: number): void {
-  out.u8((field << 3) | LENGTH_DELIMITED);
-  out.varint(length);
+  writer.u8((field << 3) | LENGTH_DELIMITED);
+  writer.varint(length);
 }
 
 function writeBytes(field: number, bytes: Uint8Array): void {
   if (bytes.length === 0) return;
   writeTag(field, bytes.length);
-  out.raw(bytes);
+  writer.raw(bytes);
 }
 
 function writeNumber(field: number, value: number): void {
   if (value === 0) return;
-  out.u8(field << 3);
-  out.varint(value);
+  writer.u8(field << 3);
+  writer.varint(value);
 }
 
 function bytesSize({ length }: Uint8Array): number {

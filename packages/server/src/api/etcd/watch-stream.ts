@@ -64,7 +64,7 @@ export class WatchStream {
   readonly #catchingUp = new UniqueQueue<StreamWatch>();
   #nextId = 0n;
   #isSlow = false;
-  /** Whether a progress request is pending. It gets one response, once no watch has unsent events. */
+  /** Whether the client has requested a progress notification. It is sent once no watch has unsent events. */
   #isProgressPending = false;
 
   constructor(store: Store, client: DuplexClient, onEvents: (count: number) => void) {
@@ -132,7 +132,8 @@ export class WatchStream {
       this.#respond({ watchId: entry.id, created: true }, revision);
       this.#onReadable(entry);
     } catch (error) {
-      // Fail the stream for member faults: clients drop a canceled watch, but resume a failed stream at another member.
+      // If this member is at fault, fail the stream: clients drop a canceled watch, but resume a failed stream at
+      // another member.
       if (isCorruptStore(error) || !(error instanceof PolderError)) throw error;
       if (error.code === 'Stopped') throw serverStoppedError();
       this.#respond({ watchId: NO_WATCH, created: true, canceled: true, cancelReason: error.message }, revision);
@@ -211,12 +212,13 @@ export class WatchStream {
   readonly #sendNext = (): void => this.#sendFirst(this.#readable);
   readonly #sendNextBehind = (): void => this.#sendFirst(this.#catchingUp);
 
-  #sendFirst(due: UniqueQueue<StreamWatch>): void {
+  #sendFirst(queue: UniqueQueue<StreamWatch>): void {
     try {
-      // Under constant writes, all watches are up to date at the same time only if they are read in one batch.
-      let remaining = this.#isProgressPending && due === this.#readable ? BATCH_SIZE : 1;
+      // If a progress request is pending, read many watches at once. Otherwise, under constant writes, they would never
+      // all be up to date together.
+      let remaining = this.#isProgressPending && queue === this.#readable ? BATCH_SIZE : 1;
       for (; remaining > 0 && !this.#isSlow; remaining--) {
-        const entry = due.take();
+        const entry = queue.take();
         if (entry === undefined) break;
         this.#readAndSend(entry);
       }
@@ -306,7 +308,7 @@ const EMPTY: WatchResponse = {
   events: [],
 };
 
-/** Watches of the same keys get the same events, which are encoded once. */
+/** Caches encoded events, because watches of the same keys get the same events. */
 const encodedEvents = new WeakMap<readonly WatchEvent[], Uint8Array>();
 
 function encodeCached(events: readonly WatchEvent[]): Uint8Array {

@@ -34,8 +34,8 @@ export class Backlog {
   }
 
   static of(connection: object): Backlog {
-    const known = Backlog.#byConnection.get(connection);
-    if (known !== undefined) return known;
+    const existing = Backlog.#byConnection.get(connection);
+    if (existing !== undefined) return existing;
     const backlog = new Backlog();
     Backlog.#byConnection.set(connection, backlog);
     return backlog;

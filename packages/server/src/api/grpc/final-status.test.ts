@@ -1,4 +1,4 @@
-/** Tests the final status of failed calls, as seen by a client whose own timer never fires. */
+/** Tests the final status of failed calls, as seen by a client whose deadline timer never fires. */
 import { type ClientHttp2Session, connect, constants, type IncomingHttpHeaders } from 'node:http2';
 import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
 import { CampaignRequest, LeaderRequest, ResignRequest } from '@polder/client/generated/v3electionpb/v3election';
@@ -59,8 +59,8 @@ afterEach(async () => {
   expect(bugs).toEqual([]);
 });
 
-function send(path: string, message: Uint8Array, more: Record<string, string> = {}) {
-  const stream = session.request({ ':method': 'POST', ':path': path, 'content-type': 'application/grpc', ...more });
+function send(path: string, message: Uint8Array, extraHeaders: Record<string, string> = {}) {
+  const stream = session.request({ ':method': 'POST', ':path': path, 'content-type': 'application/grpc', ...extraHeaders });
   return stream.on('error', () => undefined).end(frameMessage(message));
 }
 

@@ -17,8 +17,8 @@ const METER: GrpcMeter = {
 
 test('the simultaneous expiry of many calls of one client does not starve another client', async () => {
   const COUNT = 50;
-  let ended = 0;
-  let endedBefore = COUNT;
+  let abortedCount = 0;
+  let abortedBeforeAnswer = COUNT;
   const methods: GrpcMethods = new Map([
     [
       '/test/Wait',
@@ -27,8 +27,8 @@ test('the simultaneous expiry of many calls of one client does not starve anothe
         handle: (_, signal) => {
           signal.addEventListener('abort', () => {
             // The first abort handler blocks until all deadlines have passed. The second sends the other client's call.
-            if (ended === 1) other.send(call(1, '/test/Answer'), data(1, frameMessage(EMPTY)));
-            const workMs = ended++ === 0 ? DEADLINE_MS : 2 * TIME_SLICE_MS;
+            if (abortedCount === 1) other.send(call(1, '/test/Answer'), data(1, frameMessage(EMPTY)));
+            const workMs = abortedCount++ === 0 ? DEADLINE_MS : 2 * TIME_SLICE_MS;
             for (const endMs = performance.now() + workMs; performance.now() < endMs; );
           });
           return new Promise(() => undefined);
@@ -40,7 +40,7 @@ test('the simultaneous expiry of many calls of one client does not starve anothe
       {
         type: 'unary',
         handle: (message) => {
-          endedBefore = ended;
+          abortedBeforeAnswer = abortedCount;
           return message;
         },
       },
@@ -66,12 +66,12 @@ test('the simultaneous expiry of many calls of one client does not starve anothe
     );
   }
   await other.next(FrameType.headers, 1);
-  expect(endedBefore).toBeLessThan(COUNT / 2);
+  expect(abortedBeforeAnswer).toBeLessThan(COUNT / 2);
   for (const { socket } of [client, other]) socket.destroy();
   server.close();
 });
 
-function call(stream: number, path: string, more: Record<string, string> = {}): Uint8Array {
-  const fields = { ':method': 'POST', ':scheme': 'http', ':path': path, 'content-type': 'application/grpc', ...more };
+function call(stream: number, path: string, extraHeaders: Record<string, string> = {}): Uint8Array {
+  const fields = { ':method': 'POST', ':scheme': 'http', ':path': path, 'content-type': 'application/grpc', ...extraHeaders };
   return headers(stream, Flag.endHeaders, encodeHeaders(fields));
 }

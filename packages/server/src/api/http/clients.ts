@@ -43,7 +43,7 @@ export class Clients {
     const caller = identify(this.#access, requester);
     if (!(caller instanceof Promise)) return serve(this.#getClient(caller));
     void caller.then(
-      (found) => serve(this.#getClient(found)),
+      (identity) => serve(this.#getClient(identity)),
       (error: unknown) => serve(this.#rejectedClient(error)),
     );
   }

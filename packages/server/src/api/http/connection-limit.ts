@@ -7,7 +7,7 @@ import { send } from './bodies.ts';
 import { type HttpRequest, type HttpResponse, requestPath } from './exchange.ts';
 import { OPEN_PATHS } from './routes.ts';
 
-/** Each connection costs about 40 KB of memory, and a file descriptor. */
+/** Default limit of client connections. Each costs about 40 KB of memory, and a file descriptor. */
 export const MAX_CONNECTIONS = 32_768;
 /**
  * Fraction of the process's file descriptors that connections may use. The rest is for the store, the log and the
@@ -71,7 +71,10 @@ export class ConnectionLimit {
     );
   }
 
-  /** Rechecks whether the connection is within the limit. Called once the client's protocol is known. */
+  /**
+   * Rechecks whether the connection is within the limit, because others may have closed. Called once the client's
+   * protocol is known.
+   */
   admit(socket: Socket): void {
     if (this.#spare.size === 0) return;
     const name = connectionKey(socket);

@@ -81,8 +81,8 @@ describe('a request', () => {
 
   test('invalid protobuf gets INTERNAL, and the connection stays open', async () => {
     for (const message of [new Uint8Array([0xff]), new Uint8Array([0x0a, 0x7f, 1]), new Uint8Array(64).fill(0xff)]) {
-      const [errorCodeOf, text] = await callForError(PUT, message);
-      expect(errorCodeOf).toBe(GrpcCode.internal);
+      const [code, text] = await callForError(PUT, message);
+      expect(code).toBe(GrpcCode.internal);
       expect(text).toContain('error unmarshalling request');
     }
     await expectStillServes();
@@ -183,7 +183,7 @@ describe('a frame', () => {
   });
 
   test('is rejected if it has an invalid flag, unexpected compression or an early end', () => {
-    const errorCodeOf = (act: () => unknown): number => {
+    const catchErrorCode = (act: () => unknown): number => {
       try {
         act();
       } catch (error) {
@@ -191,12 +191,12 @@ describe('a frame', () => {
       }
       return 0;
     };
-    expect(errorCodeOf(() => new FrameReader(9).push(new Uint8Array([7, 0, 0, 0, 0])))).toBe(GrpcCode.internal);
-    expect(errorCodeOf(() => new FrameReader(9).push(new Uint8Array([1, 0, 0, 0, 0])))).toBe(GrpcCode.unimplemented);
-    expect(errorCodeOf(() => new FrameReader(9).push(new Uint8Array([0, 0, 0, 0, 10])))).toBe(GrpcCode.resourceExhausted);
+    expect(catchErrorCode(() => new FrameReader(9).push(new Uint8Array([7, 0, 0, 0, 0])))).toBe(GrpcCode.internal);
+    expect(catchErrorCode(() => new FrameReader(9).push(new Uint8Array([1, 0, 0, 0, 0])))).toBe(GrpcCode.unimplemented);
+    expect(catchErrorCode(() => new FrameReader(9).push(new Uint8Array([0, 0, 0, 0, 10])))).toBe(GrpcCode.resourceExhausted);
     const truncatedReader = new FrameReader(9);
     truncatedReader.push(new Uint8Array([0, 0, 0]));
-    expect(errorCodeOf(() => truncatedReader.end())).toBe(GrpcCode.internal);
+    expect(catchErrorCode(() => truncatedReader.end())).toBe(GrpcCode.internal);
   });
 });
 
@@ -266,18 +266,18 @@ test('values are returned unchanged, whatever their bytes', async () => {
 });
 
 test('reflection lists the services, and returns their files with all imports', async () => {
-  const buildRequest = async (messageRequest: ServerReflectionRequest['messageRequest']) => {
+  const reflect = async (messageRequest: ServerReflectionRequest['messageRequest']) => {
     const message = ServerReflectionRequest.encode({ host: '', messageRequest }).finish();
     const method = '/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo';
     return ServerReflectionResponse.decode(await client.call(method, message, CALL_OPTIONS)).messageResponse;
   };
-  const list = await buildRequest({ $case: 'listServices', value: '' });
+  const list = await reflect({ $case: 'listServices', value: '' });
   const names = list?.$case === 'listServicesResponse' ? list.value.service.map(({ name }) => name) : [];
   expect(names).toContain('etcdserverpb.KV');
   expect(names).toContain('grpc.reflection.v1.ServerReflection');
-  const file = await buildRequest({ $case: 'fileContainingSymbol', value: 'etcdserverpb.KV.Range' });
+  const file = await reflect({ $case: 'fileContainingSymbol', value: 'etcdserverpb.KV.Range' });
   expect(file?.$case === 'fileDescriptorResponse' ? file.value.fileDescriptorProto.length : 0).toBe(3);
-  expect((await buildRequest({ $case: 'fileByFilename', value: 'nowhere.proto' }))?.$case).toBe('errorResponse');
+  expect((await reflect({ $case: 'fileByFilename', value: 'nowhere.proto' }))?.$case).toBe('errorResponse');
 });
 
 describe('a client that pipelines many HTTP/1.1 requests', () => {

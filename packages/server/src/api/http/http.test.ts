@@ -10,7 +10,7 @@ const LOOPBACK = { host: '127.0.0.1', port: 0 };
 
 let store: MemoryStore;
 let listener: ClientListener;
-let applied: (readonly LinkRule[])[];
+let appliedRules: (readonly LinkRule[])[];
 
 const fail = (error: unknown): void => {
   throw error;
@@ -18,8 +18,8 @@ const fail = (error: unknown): void => {
 
 beforeEach(async () => {
   store = new MemoryStore();
-  applied = [];
-  const faults = { apply: (rules: readonly LinkRule[]) => void applied.push(rules), list: () => ['all: block'] };
+  appliedRules = [];
+  const faults = { apply: (rules: readonly LinkRule[]) => void appliedRules.push(rules), list: () => ['all: block'] };
   listener = await startClientListener({ ...LOOPBACK, store, faults, onBug: fail });
 });
 
@@ -153,7 +153,7 @@ test('/polder/status reports the member’s state and the cluster’s members', 
 test('link rules are applied completely or not at all', async () => {
   const rule = { peer: '*', direction: 'both', mode: 'block' };
   expect((await post(JSON.stringify([rule]))).status).toBe(200);
-  expect(applied).toEqual([[rule]]);
+  expect(appliedRules).toEqual([[rule]]);
   for (const bad of ['{', '{}', '[1]', JSON.stringify([rule, { ...rule, peer: 'zoo' }]), '[{"peer":"*"}]']) {
     const response = await post(bad);
     expect(response.status).toBe(400);
@@ -161,7 +161,7 @@ test('link rules are applied completely or not at all', async () => {
   }
   expect((await post(JSON.stringify([rule]), 'text/plain')).status).toBe(415);
   expect((await post(`[${' '.repeat(70_000)}]`)).status).toBe(413);
-  expect(applied.length).toBe(1);
+  expect(appliedRules.length).toBe(1);
 });
 
 test('link rules are rejected if fault injection is off', async () => {

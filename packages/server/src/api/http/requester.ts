@@ -26,8 +26,9 @@ export function grpcRequester({ connection, headers }: ServerStream, users: Cert
 }
 
 /**
- * Builds the requester of a plain HTTP request. As in etcd, certificates are ignored, because a proxy presents one
- * certificate for all its clients. The exception is a client that proves that it is the TLS endpoint itself.
+ * Builds the requester of a plain HTTP request. As in etcd, client certificates are ignored, because a proxy presents
+ * one certificate for all its clients. The certificate counts only if the request's `PROOF_HEADER` proves that the
+ * client itself made the TLS connection.
  */
 export function httpRequester(request: HttpRequest, users: CertificateUsers): Requester {
   const { headers, socket } = request;
@@ -43,8 +44,8 @@ export function httpRequester(request: HttpRequest, users: CertificateUsers): Re
 
 function isValidProof(proof: unknown, socket: Socket): boolean {
   if (typeof proof !== 'string' || !isEncrypted(socket)) return false;
-  const [given, expected] = [Buffer.from(proof, 'base64'), certificateProof(socket)];
-  return given.length === expected.length && timingSafeEqual(given, expected);
+  const [received, expected] = [Buffer.from(proof, 'base64'), certificateProof(socket)];
+  return received.length === expected.length && timingSafeEqual(received, expected);
 }
 
 function cachedCommonName(connection: ServerConnection): string | null {

@@ -93,7 +93,10 @@ function method<Request, Response>(
   );
 }
 
-/** Converts a request's consistency terms to register options. The replica validates their combination. */
+/**
+ * Converts a request's `Terms` message (level, timeout and token) to register options. The replica validates their
+ * combination.
+ */
 function toOptions(
   terms: Terms | undefined,
   { signal, timeoutMs: deadlineMs }: Call,

@@ -25,7 +25,7 @@ afterEach(closeMembers);
 
 async function setUp() {
   /** Number of stores that each member has created. Each snapshot is installed into a new store. */
-  const created = new Map<string, number>();
+  const storeCounts = new Map<string, number>();
   /** While `isOn` is true, creating the store for a snapshot installation blocks until `resume` is called. */
   const pause = { isOn: false, waiting: [] as (() => void)[] };
   const resume = (): void => {
@@ -35,7 +35,7 @@ async function setUp() {
     const storage = new LmdbStorage(options);
     const create = storage.create.bind(storage);
     storage.create = (...args) => {
-      created.set(name, (created.get(name) ?? 0) + 1);
+      storeCounts.set(name, (storeCounts.get(name) ?? 0) + 1);
       if (pause.isOn && name === lagging.name) pause.waiting.push(() => create(...args));
       else create(...args);
     };
@@ -52,7 +52,7 @@ async function setUp() {
   );
   const [lagging, other] = followers;
   await lagging.get('ready');
-  const laggingStoreCount = (): number => created.get(lagging.name) ?? 0;
+  const laggingStoreCount = (): number => storeCounts.get(lagging.name) ?? 0;
   /** Runs `during` in a partition, and returns once the follower has begun to install a snapshot. */
   const forceSnapshot = async (during = async (): Promise<void> => undefined): Promise<void> => {
     // Retry with more puts, because how soon the leader truncates its log depends on the disk's speed.

@@ -42,8 +42,8 @@ afterEach(() => {
 type Fields = Record<string, string>;
 
 /** A complete request without a body. */
-const request = (fields: Fields, more: Fields = {}, stream = 1): Buffer =>
-  headers(stream, END_HEADERS_AND_STREAM, Buffer.concat([encodeHeaders(fields), encodeHeaders(more)]));
+const request = (fields: Fields, extraFields: Fields = {}, stream = 1): Buffer =>
+  headers(stream, END_HEADERS_AND_STREAM, Buffer.concat([encodeHeaders(fields), encodeHeaders(extraFields)]));
 
 const fieldsWithout = (name: string): Fields => Object.fromEntries(Object.entries(FIELDS).filter(([each]) => each !== name));
 

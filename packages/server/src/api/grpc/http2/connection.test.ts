@@ -210,10 +210,10 @@ describe('one client’s flood does not starve another client:', () => {
   const busyWait = (): void => {
     for (const endMs = performance.now() + 2 * TIME_SLICE_MS; performance.now() < endMs; );
   };
-  const forEachStream = (make: (stream: number) => Uint8Array[]): Uint8Array[] =>
+  const framesPerStream = (make: (stream: number) => Uint8Array[]): Uint8Array[] =>
     Array.from({ length: COUNT }, (_, i) => make(2 * i + 1)).flat();
 
-  /** Each flood of frames, and how the server handles it. Every call of `seen` busy-waits. */
+  /** Each flood of frames, and how the server handles it. The `seen` callback busy-waits on every call. */
   const FLOODS: Readonly<
     Record<
       string,
@@ -221,21 +221,21 @@ describe('one client’s flood does not starve another client:', () => {
     >
   > = {
     'many requests': {
-      storm: forEachStream((stream) => [headers(stream, 5)]),
+      storm: framesPerStream((stream) => [headers(stream, 5)]),
       serve: (_, seen) => seen(),
     },
     'many cancellations': {
-      before: forEachStream((stream) => [headers(stream)]),
-      storm: forEachStream((stream) => [frame(FrameType.resetStream, 0, stream, uint32(ErrorCode.cancel))]),
+      before: framesPerStream((stream) => [headers(stream)]),
+      storm: framesPerStream((stream) => [frame(FrameType.resetStream, 0, stream, uint32(ErrorCode.cancel))]),
       serve: (stream, seen) => stream.read(createReader({ onClose: seen })),
     },
     'the end of a connection with many requests': {
-      before: forEachStream((stream) => [headers(stream)]),
+      before: framesPerStream((stream) => [headers(stream)]),
       storm: [],
       serve: (stream, seen) => stream.read(createReader({ onClose: seen })),
     },
     'a window for many answers': {
-      before: [settings([4, 0]), ...forEachStream((stream) => [headers(stream, 5)])],
+      before: [settings([4, 0]), ...framesPerStream((stream) => [headers(stream, 5)])],
       storm: [settings([4, GRANTED])],
       serve: (stream, seen) => {
         stream.respond(OK);
@@ -244,7 +244,7 @@ describe('one client’s flood does not starve another client:', () => {
       },
     },
     'data that waited for their reader': {
-      before: [headers(1), ...forEachStream(() => [data(1, new Uint8Array(5_000), 0)])],
+      before: [headers(1), ...framesPerStream(() => [data(1, new Uint8Array(5_000), 0)])],
       storm: [headers(3, 5)],
       serve: (stream, seen) => {
         const [first] = paused;
@@ -322,7 +322,7 @@ test('a request arrives in order even if its reader pauses and resumes inside a 
     setImmediate(() => stream.resume());
   };
   const client = dialWithPreface();
-  client.send(headers(1), ...['a', 'b', 'c'].map((forEachStream) => data(1, Buffer.from(forEachStream), forEachStream === 'c' ? 1 : 0)));
+  client.send(headers(1), ...['a', 'b', 'c'].map((letter) => data(1, Buffer.from(letter), letter === 'c' ? 1 : 0)));
   await done;
   expect(seen.join('')).toBe('abc');
 });

@@ -398,7 +398,7 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
     this.#push(encodeFrame({ type: FrameType.windowUpdate, flags: 0, stream }, uint32(bytes)));
   }
 
-  /** Sends RST_STREAM. */
+  /** Sends RST_STREAM, and remembers the stream so that its late frames are ignored. */
   reset(stream: number, code: number): void {
     this.#resetStreams.add(stream);
     if (this.#resetStreams.size > MAX_RESET_STREAMS) {

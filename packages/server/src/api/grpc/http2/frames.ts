@@ -87,13 +87,13 @@ export function checkFrame({ type, stream }: FrameHead, bytes: number): void {
 }
 
 /** Writes a frame's header at `at`. */
-export function writeFrameHead(to: Buffer, at: number, length: number, { type, flags, stream }: FrameHead): void {
-  to[at] = length >> 16;
-  to[at + 1] = length >> 8;
-  to[at + 2] = length;
-  to[at + 3] = type;
-  to[at + 4] = flags;
-  to.writeUInt32BE(stream, at + 5);
+export function writeFrameHead(target: Buffer, at: number, length: number, { type, flags, stream }: FrameHead): void {
+  target[at] = length >> 16;
+  target[at + 1] = length >> 8;
+  target[at + 2] = length;
+  target[at + 3] = type;
+  target[at + 4] = flags;
+  target.writeUInt32BE(stream, at + 5);
 }
 
 export function encodeFrame(head: FrameHead, payload: Uint8Array): Buffer {

@@ -40,8 +40,8 @@ test('reads the headers that it encodes', () => {
     fc.string({ unit: 'grapheme-ascii', maxLength: 400 }),
   );
   fc.assert(
-    fc.property(headers, (given) => {
-      expect(read(new HeaderDecoder(), encodeHeaders(given))).toEqual({ ...given });
+    fc.property(headers, (fields) => {
+      expect(read(new HeaderDecoder(), encodeHeaders(fields))).toEqual({ ...fields });
     }),
   );
 });

@@ -49,12 +49,12 @@ export function decodeHuffman(bytes: Uint8Array): string {
     // The last byte is padded with ones, a prefix of the EOS code.
     const next = (at >> 3) + 1;
     const twoBytes = ((bytes[next - 1] as number) << 8) | (next < bytes.length ? (bytes[next] as number) : 0xff);
-    const short = SHORT_CODES[(twoBytes >> (8 - (at & 7))) & 0xff] as number;
-    const found = short === 0 ? decodeLongCode(bytes, at) : short;
-    if (found === 0) break;
-    at += found >> 8;
+    const shortEntry = SHORT_CODES[(twoBytes >> (8 - (at & 7))) & 0xff] as number;
+    const tableEntry = shortEntry === 0 ? decodeLongCode(bytes, at) : shortEntry;
+    if (tableEntry === 0) break;
+    at += tableEntry >> 8;
     if (at > end) throw invalidCodeError();
-    text[length++] = found & 0xff;
+    text[length++] = tableEntry & 0xff;
   }
   return text.toString('latin1', 0, length);
 }

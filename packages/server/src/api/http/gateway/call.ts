@@ -92,7 +92,7 @@ export class JsonCall {
   }
 
   /**
-   * Converts and sends a long response in chunks. A failure after the first chunk can only be signalled by aborting the
+   * Converts and sends a long response in chunks. A failure after the first chunk can only be signaled by aborting the
    * response.
    */
   async #sendPieces(result: LongResponse): Promise<void> {
