@@ -20,8 +20,8 @@ type State = { completed: string[]; unfinished: number | null; broken: string | 
 const KINDS = ['plain', 'urgent', 'delayed', 'flaky', 'parent'];
 
 const completed = check('Completed', (history, _model, states) => {
-  const known = new Set((states as (State | null)[]).flatMap((state) => state?.completed ?? []));
-  const lost = history.find(({ type, key }) => type === 'ok' && !known.has(key));
+  const completedIds = new Set((states as (State | null)[]).flatMap((state) => state?.completed ?? []));
+  const lost = history.find(({ type, key }) => type === 'ok' && !completedIds.has(key));
   if (lost === undefined) return { result: 'valid', sentence: '' };
   return { result: 'invalid', sentence: `${lost.key} was added, and never completed` };
 });

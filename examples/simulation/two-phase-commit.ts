@@ -71,9 +71,9 @@ class Member implements Participant<Message> {
   onStart(stored: Readonly<Record<string, Json>>): void {
     for (const [name, value] of Object.entries(stored)) {
       const [what, transaction] = name.split(' ') as [string, string];
-      const known = this.#getState(Number(transaction));
-      if (what === 'prepared') known.prepared = true;
-      else known.decision = known.deciding = value as Decision;
+      const entry = this.#getState(Number(transaction));
+      if (what === 'prepared') entry.prepared = true;
+      else entry.decision = entry.deciding = value as Decision;
     }
     this.#self.setTimer('ask', TIMEOUT_US);
   }
@@ -88,43 +88,43 @@ class Member implements Participant<Message> {
 
   onMessage(from: number, message: Message): void {
     const { transaction } = message;
-    const known = this.#getState(transaction);
+    const entry = this.#getState(transaction);
     switch (message.type) {
       case 'prepare':
-        if (known.deciding !== null) return;
+        if (entry.deciding !== null) return;
         // Some members vote no.
-        if (this.#self.draw(8) === 0 && !known.prepared)
+        if (this.#self.draw(8) === 0 && !entry.prepared)
           return this.#self.send(from, { type: 'vote', transaction, yes: false });
         this.#self.store(`prepared ${transaction}`, true);
         if (this.#haste === 'vote') this.onStored(`prepared ${transaction}`);
         return;
       case 'vote':
         if (!message.yes) return this.#decide(transaction, 'abort');
-        if (!known.votes.includes(from)) known.votes.push(from);
-        if (known.votes.length === this.#self.members.length - 1) this.#decide(transaction, 'commit');
+        if (!entry.votes.includes(from)) entry.votes.push(from);
+        if (entry.votes.length === this.#self.members.length - 1) this.#decide(transaction, 'commit');
         return;
       case 'decide':
         return this.#decide(transaction, message.decision);
       case 'ask':
         // A coordinator that does not know the transaction has not decided to commit it, and now never will.
-        if (known.deciding === null && known.client === 0) this.#decide(transaction, 'abort');
-        else if (known.decision !== null)
-          this.#self.send(from, { type: 'decide', transaction, decision: known.decision });
+        if (entry.deciding === null && entry.client === 0) this.#decide(transaction, 'abort');
+        else if (entry.decision !== null)
+          this.#self.send(from, { type: 'decide', transaction, decision: entry.decision });
         return;
     }
   }
 
   onStored(name: string): void {
     const [what, transaction] = name.split(' ') as [string, string];
-    const known = this.#getState(Number(transaction));
+    const entry = this.#getState(Number(transaction));
     if (what === 'prepared') {
-      known.prepared = true;
+      entry.prepared = true;
       return this.#self.send(COORDINATOR, { type: 'vote', transaction: Number(transaction), yes: true });
     }
-    known.decision = known.deciding;
-    if (this.#self.member !== COORDINATOR || known.decision === null) return;
-    this.#self.broadcast({ type: 'decide', transaction: Number(transaction), decision: known.decision });
-    if (known.client !== 0) this.#self.ok(known.client, known.decision);
+    entry.decision = entry.deciding;
+    if (this.#self.member !== COORDINATOR || entry.decision === null) return;
+    this.#self.broadcast({ type: 'decide', transaction: Number(transaction), decision: entry.decision });
+    if (entry.client !== 0) this.#self.ok(entry.client, entry.decision);
   }
 
   onTimer(name: string): void {
@@ -138,9 +138,9 @@ class Member implements Participant<Message> {
 
   /** Stores a decision. Only the first one counts. */
   #decide(transaction: number, decision: Decision): void {
-    const known = this.#getState(transaction);
-    if (known.deciding !== null) return;
-    known.deciding = decision;
+    const entry = this.#getState(transaction);
+    if (entry.deciding !== null) return;
+    entry.deciding = decision;
     this.#self.store(`decided ${transaction}`, decision);
     if (this.#haste === 'decision') this.onStored(`decided ${transaction}`);
   }

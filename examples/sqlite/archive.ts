@@ -80,8 +80,8 @@ export async function runArchive(megabytes: number, firstPort: number, log: (tex
   const root = await mkdtemp(join(tmpdir(), 'polder-archive-'));
   const members = ['a', 'b', 'c'].map((name, at) => ({ name, id: at + 1, peerPort: firstPort + at }));
   const running = new Map<string, Member>();
-  const start = async (name: string, version: number, more: object = {}): Promise<void> => {
-    const member = new Member({ name, members, dataDirectory: join(root, name), logLevel: 'error', ...more }, version);
+  const start = async (name: string, version: number, extra: object = {}): Promise<void> => {
+    const member = new Member({ name, members, dataDirectory: join(root, name), logLevel: 'error', ...extra }, version);
     running.set(name, member);
     await member.ready;
   };

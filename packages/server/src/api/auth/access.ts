@@ -33,7 +33,7 @@ export interface Requester {
 /** Caller for an unknown token. It has no permissions, because no user was created at revision 0. */
 const UNKNOWN_CALLER: Caller = { user: '?', since: 0 };
 const CATCH_UP_TIMEOUT_MS = 2_000;
-/** Password checks run one at a time, so a hundred concurrent clients need several seconds. */
+/** Timeout of a password check. Checks run one at a time, so a hundred concurrent clients need several seconds. */
 const PASSWORD_TIMEOUT_MS = 30_000;
 const TOKEN_BYTES = 24;
 /** Maximum number of ways to split `name:password` that are tried. The split is ambiguous if names contain colons. */
@@ -86,14 +86,14 @@ export class Access {
   #identify(requester: Requester): Caller | Promise<Caller> {
     const { headers, certificateName } = requester;
     // As in etcd, HTTP headers may carry gRPC metadata under other names.
-    const given = [
+    const authHeader = [
       headers['token'],
       headers['grpc-metadata-token'],
       headers.authorization,
       headers['grpc-metadata-authorization'],
     ].find((each) => typeof each === 'string' && each !== '') as string | undefined;
-    if (given === undefined) return certificateName === null ? NOBODY : this.#identifyByCertificate(certificateName);
-    const [, scheme = '', credentials = given] = /^(basic|bearer) +(.*)$/i.exec(given) ?? [];
+    if (authHeader === undefined) return certificateName === null ? NOBODY : this.#identifyByCertificate(certificateName);
+    const [, scheme = '', credentials = authHeader] = /^(basic|bearer) +(.*)$/i.exec(authHeader) ?? [];
     if (scheme.toLowerCase() === 'basic') return this.#identifyByPassword(credentials, requester);
     if (this.#webTokens !== null) return this.#identifyByClaims(this.#webTokens.claimsOf(credentials), requester.path);
     return this.#tokens.callerOf(this.#host.nowUs(), credentials) ?? this.#catchUpAndCheckToken(credentials);
@@ -151,9 +151,9 @@ export class Access {
    */
   #splitCredentials(text: string): [name: string, password: string][] {
     const colons = [...text.matchAll(/:/g)].map(({ index }) => index);
-    const all = colons.map((at): [string, string] => [text.slice(0, at), text.slice(at + 1)]);
-    const known = all.filter(([name]) => this.#startGuard.users.auth.user(name) !== undefined);
-    return known.length === 0 ? [all[0] ?? [text, '']] : known.slice(0, MAX_CREDENTIAL_SPLITS);
+    const splits = colons.map((at): [string, string] => [text.slice(0, at), text.slice(at + 1)]);
+    const existingUserSplits = splits.filter(([name]) => this.#startGuard.users.auth.user(name) !== undefined);
+    return existingUserSplits.length === 0 ? [splits[0] ?? [text, '']] : existingUserSplits.slice(0, MAX_CREDENTIAL_SPLITS);
   }
 
   #checkPassword(name: string, password: string, signal: AbortSignal, address: string): Promise<boolean> {
@@ -194,14 +194,14 @@ export class Access {
   /** Returns a login service for clients at `address`. Logins are queued fairly by address. */
   from(address: string): LoginService {
     return {
-      hash: (...given) => this.hash(...given),
-      logIn: (...given) => this.logIn(...given, address),
+      hash: (...args) => this.hash(...args),
+      logIn: (...args) => this.logIn(...args, address),
     };
   }
 
   /**
-   * Resolves with a token that all members accept. Unless it is signed, it expires at a member five minutes after its
-   * last use there. Throws etcd's errors.
+   * Resolves with a token that all members accept. An unsigned token expires at each member once it has been idle there
+   * for the token TTL. Throws etcd's errors.
    */
   async logIn(name: string, password: string, signal: AbortSignal, address = ''): Promise<string> {
     const { store } = this.#services;

@@ -30,9 +30,9 @@ test('after a restart, the cached users apply until the state has caught up', ()
   const { auth } = createMachineWithRoot();
   new AuthCache(directory).keep(auth);
   const next = new AuthCache(directory);
-  const found = next.newerThan(new KvStateMachine().auth);
-  if (found === null || found === 'unreadable') throw new Error('there is a note');
-  expect([found.auth.enabled, found.auth.user('root')?.roles]).toEqual([true, ['root']]);
+  const cachedUsers = next.newerThan(new KvStateMachine().auth);
+  if (cachedUsers === null || cachedUsers === 'unreadable') throw new Error('there is a note');
+  expect([cachedUsers.auth.enabled, cachedUsers.auth.user('root')?.roles]).toEqual([true, ['root']]);
   expect(next.newerThan(auth)).toBeNull();
 });
 

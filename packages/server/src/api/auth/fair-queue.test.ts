@@ -2,25 +2,25 @@ import { expect, test } from 'vitest';
 import { FairQueue } from './fair-queue.ts';
 
 /** Adds a job that records its name. */
-function enqueue(queue: FairQueue, done: string[], owner: string, name = owner): Promise<void> {
+function enqueue(queue: FairQueue, completedJobs: string[], owner: string, name = owner): Promise<void> {
   return queue.run(owner, async () => {
-    done.push(name);
+    completedJobs.push(name);
   });
 }
 
 test('an owner with many jobs delays mainly itself, because owners are served round-robin', async () => {
-  const [queue, done]: [FairQueue, string[]] = [new FairQueue(), []];
-  const flood = Array.from({ length: 5 }, (_, n) => enqueue(queue, done, 'flood', `flood ${n}`));
-  await Promise.all([...flood, enqueue(queue, done, 'ann'), enqueue(queue, done, 'bob')]);
-  expect(done).toEqual(['flood 0', 'flood 1', 'ann', 'bob', 'flood 2', 'flood 3', 'flood 4']);
+  const [queue, completedJobs]: [FairQueue, string[]] = [new FairQueue(), []];
+  const flood = Array.from({ length: 5 }, (_, n) => enqueue(queue, completedJobs, 'flood', `flood ${n}`));
+  await Promise.all([...flood, enqueue(queue, completedJobs, 'ann'), enqueue(queue, completedJobs, 'bob')]);
+  expect(completedJobs).toEqual(['flood 0', 'flood 1', 'ann', 'bob', 'flood 2', 'flood 3', 'flood 4']);
 });
 
 test('if too many jobs wait, only those of the longest queue are rejected', async () => {
-  const [queue, done]: [FairQueue, string[]] = [new FairQueue(3), []];
+  const [queue, completedJobs]: [FairQueue, string[]] = [new FairQueue(3), []];
   const messages: string[] = [];
   queue.onFull = (message) => messages.push(message);
-  const flood = Array.from({ length: 9 }, (_, n) => enqueue(queue, done, 'flood', `flood ${n}`));
-  const others = [enqueue(queue, done, 'ann'), enqueue(queue, done, 'bob')];
+  const flood = Array.from({ length: 9 }, (_, n) => enqueue(queue, completedJobs, 'flood', `flood ${n}`));
+  const others = [enqueue(queue, completedJobs, 'ann'), enqueue(queue, completedJobs, 'bob')];
   const outcomes = await Promise.allSettled(flood);
   await Promise.all(others);
   const rejected = outcomes.flatMap((each) => (each.status === 'rejected' ? [String(each.reason)] : []));

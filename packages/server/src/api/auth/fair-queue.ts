@@ -4,7 +4,7 @@
  */
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 
-/** Enough jobs for about a minute of password checks. */
+/** Default queue capacity: enough for about a minute of password checks. */
 const MAX_WAITING = 1_000;
 
 interface QueuedJob {

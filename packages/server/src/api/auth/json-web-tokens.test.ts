@@ -107,7 +107,7 @@ test('a token cannot choose its verification algorithm', () => {
 test('a token is valid only between nbf and exp, and only with etcd’s claims', () => {
   const tokens = createTokens(RS256);
   const now = Math.floor(Date.now() / 1_000);
-  const claims = (more: object) => tokens.claimsOf(forge({ alg: 'RS256' }, { ...ANN, ...more }));
+  const claims = (extraClaims: object) => tokens.claimsOf(forge({ alg: 'RS256' }, { ...ANN, ...extraClaims }));
   expect([claims({ exp: now + 60 }), claims({ nbf: now - 60 }), claims({ iss: 'login.example' })]).not.toContain(null);
   for (const wrong of [{ exp: now - 1 }, { nbf: now + 60 }, { exp: 'never' }, { username: 7 }, { revision: '8' }]) {
     expect(claims(wrong), JSON.stringify(wrong)).toBeNull();

@@ -27,7 +27,8 @@ export function guardServices(
   store: Store,
   { membership, leases, registers, faults }: Omit<Services, 'store'>,
 ): Services {
-  // Permissions may have changed since this member last heard from the others.
+  // Checks the permission after a quorum read, because it may have changed since this member last heard from the
+  // others.
   const confirmPermission = async (request: OwnRequest, signal: AbortSignal): Promise<void> => {
     await store.confirm({ signal });
     checkPermission(store, request);

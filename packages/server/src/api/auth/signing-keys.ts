@@ -52,14 +52,14 @@ export function loadSigningKeys(method: string, privateKey: Buffer | null, publi
   if (signingKey !== null && !createPublicKey(signingKey).equals(verificationKey)) {
     throw new Error('pub-key and priv-key do not match');
   }
-  const [signing, verifying] = [RSA_PSS_SALTLEN_DIGEST, RSA_PSS_SALTLEN_AUTO].map((saltLength) =>
+  const [signOptions, verifyOptions] = [RSA_PSS_SALTLEN_DIGEST, RSA_PSS_SALTLEN_AUTO].map((saltLength) =>
     family === 'PS' ? { ...algorithm.options, saltLength } : algorithm.options,
   );
   const { modulusLength: rsaBits = MIN_RSA_BITS } = verificationKey.asymmetricKeyDetails ?? {};
   return {
     weakness: rsaBits < MIN_RSA_BITS ? `the key is shorter than ${MIN_RSA_BITS} bits` : null,
-    sign: signingKey === null ? null : (data) => sign(digest, data, { key: signingKey, ...signing }),
-    verify: (data, signature) => verify(digest, data, { key: verificationKey, ...verifying }, signature),
+    sign: signingKey === null ? null : (data) => sign(digest, data, { key: signingKey, ...signOptions }),
+    verify: (data, signature) => verify(digest, data, { key: verificationKey, ...verifyOptions }, signature),
   };
 }
 
@@ -94,6 +94,6 @@ function createHmacKeys(digest: string, digestBytes: number, secret: Buffer | nu
 function checkType(method: string, { keys }: Family, { asymmetricKeyType, asymmetricKeyDetails }: KeyObject): void {
   const curve = asymmetricKeyDetails?.namedCurve;
   if (keys.includes(String(asymmetricKeyType)) && curve === CURVES[method]) return;
-  const [found, wanted] = [curve ?? asymmetricKeyType, CURVES[method] ?? keys[0]];
-  throw new Error(`sign-method=${method} needs a key of type ${wanted}, but this one is ${found}`);
+  const [actualType, expectedType] = [curve ?? asymmetricKeyType, CURVES[method] ?? keys[0]];
+  throw new Error(`sign-method=${method} needs a key of type ${expectedType}, but this one is ${actualType}`);
 }

@@ -31,8 +31,8 @@ afterEach(async () => {
   running.clear();
 });
 
-async function start(name: string, storage: 'lmdb' | 'memory', more: Partial<MemberOptions> = {}): Promise<Client> {
-  const options = { name, members: addresses, dataDirectory: join(directory, name), storage, timing: TIMING, ...more };
+async function start(name: string, storage: 'lmdb' | 'memory', extraOptions: Partial<MemberOptions> = {}): Promise<Client> {
+  const options = { name, members: addresses, dataDirectory: join(directory, name), storage, timing: TIMING, ...extraOptions };
   const member = await startMember(options as MemberOptions);
   running.set(name, member);
   const client = await Client.of(member);

@@ -16,13 +16,16 @@ export type GuardedHost = Pick<
   'machine' | 'options' | 'status' | 'until' | 'catchUp' | 'openChannel' | 'notifications'
 >;
 
-/** A member that finds no leader for this long after its start serves registers on its own. */
+/** If a member finds no leader for this long after its start, it serves registers without one. */
 const SERVE_ALONE_AFTER_MS = 1_000;
 /** Maximum wait, after which clients are told to try another member. */
 const MAX_WAIT_MS = 2_000;
-/** Right after a start the wait is longer, because all members may have restarted and must first elect a leader. */
+/**
+ * Maximum wait, measured from the member's start. It is longer because all members may have restarted and must first
+ * elect a leader.
+ */
 const STARTUP_WAIT_MS = 6_000;
-/** Status requests wait only briefly, because operators need them most when the member is stuck. */
+/** Maximum wait of status requests. It is short because operators need them most when the member is stuck. */
 const STATUS_WAIT_MS = 500;
 const POLL_INTERVAL_MS = 100;
 /** How long the leader's response "authentication is off" is trusted, because it may be enabled later. */

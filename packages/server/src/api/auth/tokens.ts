@@ -51,10 +51,10 @@ export class Tokens {
   /** Returns null if the token is unknown or expired. */
   callerOf(nowUs: number, token: string): Caller | null {
     const name = toMapKey(hashToken(token));
-    const found = this.#logins.get(name);
-    if (found === undefined || found.untilUs <= nowUs) return null;
-    this.#renew(nowUs, name, found.caller);
-    return found.caller;
+    const login = this.#logins.get(name);
+    if (login === undefined || login.untilUs <= nowUs) return null;
+    this.#renew(nowUs, name, login.caller);
+    return login.caller;
   }
 
   #renew(nowUs: number, name: string, caller: Caller): void {

@@ -56,21 +56,21 @@ export class AlarmBoard implements Alarms {
   #noSpace: AlarmSet;
   #corrupt: AlarmSet;
 
-  constructor(host: AlarmHost, own: LocalConditions) {
+  constructor(host: AlarmHost, conditions: LocalConditions) {
     this.#host = host;
-    this.#localConditions = own;
+    this.#localConditions = conditions;
     const stored = this.#load();
     this.#noSpace = stored?.noSpace ?? NO_ALARMS;
     this.#corrupt = stored?.corrupt ?? NO_ALARMS;
     this.corruption = this.#createCorruptionAlarms();
     this.#network = host.openChannel(CHANNELS.alarms, (from, _, frame) => this.#onFrame(from, frame));
     const timer = setInterval(() => {
-      if (this.isRaised || own.lacksRoom() || this.#listCorrupt().length > 0) this.#sendToAll();
+      if (this.isRaised || conditions.lacksRoom() || this.#listCorrupt().length > 0) this.#sendToAll();
     }, BROADCAST_INTERVAL_MS);
     timer.unref();
     host.onClose(async () => {
       clearInterval(timer);
-      if (own.isDamaged()) this.#sendToAll();
+      if (conditions.isDamaged()) this.#sendToAll();
     });
   }
 
@@ -114,9 +114,9 @@ export class AlarmBoard implements Alarms {
     return this.#listAlarmIds(this.#corrupt, this.#localConditions.isDamaged(), (id) => this.#damaged.has(id));
   }
 
-  #listAlarmIds(raised: AlarmSet, hasOwn: boolean, hasAlarm: (peer: number) => boolean): readonly bigint[] {
+  #listAlarmIds(raised: AlarmSet, hasLocalAlarm: boolean, hasAlarm: (peer: number) => boolean): readonly bigint[] {
     const { options, clusterMembers } = this.#host;
-    const members = clusterMembers.members.filter(({ id }) => (id === options.self.id ? hasOwn : hasAlarm(id)));
+    const members = clusterMembers.members.filter(({ id }) => (id === options.self.id ? hasLocalAlarm : hasAlarm(id)));
     return [...new Set([...raised.ids.map(BigInt), ...members.map(({ id }) => memberId64(options.cluster, id))])];
   }
 
@@ -160,8 +160,8 @@ export class AlarmBoard implements Alarms {
 
   /** Sends this member's alarm report. NOSPACE is at the top level, where older releases read it. */
   #sendTo(to: number): void {
-    const own = { lacksRoom: this.#localConditions.lacksRoom(), isDamaged: this.#localConditions.isDamaged() };
-    const report = { ...this.#noSpace, corrupt: this.#corrupt, ...own, listsYou: this.#damaged.has(to) };
+    const conditions = { lacksRoom: this.#localConditions.lacksRoom(), isDamaged: this.#localConditions.isDamaged() };
+    const report = { ...this.#noSpace, corrupt: this.#corrupt, ...conditions, listsYou: this.#damaged.has(to) };
     this.#network.send(to, utf8(JSON.stringify(report)));
   }
 

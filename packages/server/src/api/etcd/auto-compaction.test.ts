@@ -9,15 +9,15 @@ const MINUTE_MS = 60_000;
  */
 function run(schedule: Schedule | null, minutes: number, leadsFrom = 0): [number, number][] {
   if (schedule === null) return [];
-  const done: [number, number][] = [];
+  const compactions: [number, number][] = [];
   for (let nowMs = schedule.everyMs; nowMs <= minutes * MINUTE_MS; nowMs += schedule.everyMs) {
     const minute = nowMs / MINUTE_MS;
-    const due = schedule.next(nowMs, Math.floor(minute) + 1);
-    if (due === null || minute < leadsFrom) continue;
-    schedule.onCompacted(nowMs, due);
-    done.push([minute, due]);
+    const targetRevision = schedule.next(nowMs, Math.floor(minute) + 1);
+    if (targetRevision === null || minute < leadsFrom) continue;
+    schedule.onCompacted(nowMs, targetRevision);
+    compactions.push([minute, targetRevision]);
   }
-  return done;
+  return compactions;
 }
 
 const create = (options: AutoCompactionOptions) => createSchedule(options, 0, 1);

@@ -124,8 +124,8 @@ export function startAutoCompaction(host: CompactionHost, store: Store, options:
     // While a damaged store is being repaired, its revision is reset. Recording it would delay compaction by a whole
     // period.
     if (isRepairing) return;
-    const due = schedule.next(performance.now(), revision);
-    if (due !== null && role === 'leader') void compact(host, store, schedule, due, closed.signal);
+    const targetRevision = schedule.next(performance.now(), revision);
+    if (targetRevision !== null && role === 'leader') void compact(host, store, schedule, targetRevision, closed.signal);
   }, schedule.everyMs);
   timer.unref();
   host.onClose(async () => {

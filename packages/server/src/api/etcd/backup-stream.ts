@@ -7,7 +7,9 @@ import type { DuplexClient, DuplexHandler } from '../grpc/server.ts';
 import { storeError } from './errors.ts';
 import { backupStartBytes } from './response-bytes.ts';
 
-/** The store cannot reuse its pages while a backup is read, so a client that stalls for this long is disconnected. */
+/**
+ * A client that stalls for this long is disconnected, because the store cannot reuse its pages while a backup is read.
+ */
 const STALL_MS = 60_000;
 const NEVER_ABORTED = new AbortController().signal;
 

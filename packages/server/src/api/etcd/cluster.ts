@@ -28,7 +28,7 @@ import type { GrpcMethod } from '../grpc/server.ts';
 import { checkPermission, storeError } from './errors.ts';
 import { restrictToRoot, responseHeader, unary } from './method.ts';
 
-/** Tools that promote a learner retry on exactly this message, and fail on any other. */
+/** etcd's error message. Tools that promote a learner retry on exactly this text, and fail on any other. */
 const LEARNER_BEHIND = 'etcdserver: can only promote a learner member which is in sync with leader';
 const NOT_ENOUGH_STARTED = 'etcdserver: re-configuration failed due to not enough started members';
 
@@ -171,8 +171,8 @@ function parsePeerUrl(store: Store, urls: readonly string[]): { host: string; po
   const [url = ''] = urls;
   // `URL` leaves out a port that is the default of its scheme.
   const [, scheme = '', port] = /^(https?):\/\/[^/?#@]+:(\d+)$/.exec(url) ?? [];
-  const [known = 'http:'] = store.members().flatMap(({ peerUrls }) => peerUrls);
-  if (urls.length !== 1 || port === undefined || !URL.canParse(url) || !known.startsWith(`${scheme}:`)) {
+  const [existingUrl = 'http:'] = store.members().flatMap(({ peerUrls }) => peerUrls);
+  if (urls.length !== 1 || port === undefined || !URL.canParse(url) || !existingUrl.startsWith(`${scheme}:`)) {
     throw new GrpcError(GrpcCode.invalidArgument, 'etcdserver: given member URLs are invalid');
   }
   return { host: new URL(url).hostname.replace(/^\[|\]$/g, ''), port: Number(port) };

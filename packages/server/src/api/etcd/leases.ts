@@ -48,10 +48,10 @@ export function leaseMethods(store: Store, leases: LeaseOperations): [string, Gr
       LeaseLeasesRequest,
       LeaseLeasesResponse,
       async (_, signal) => {
-        const found = await executeRequest(store, { type: 'leaseList' }, 'leaseList', signal);
+        const listing = await executeRequest(store, { type: 'leaseList' }, 'leaseList', signal);
         return {
-          header: responseHeader(store, found.header.revision),
-          leases: found.leases.map(({ id: ID }) => ({ ID })),
+          header: responseHeader(store, listing.header.revision),
+          leases: listing.leases.map(({ id: ID }) => ({ ID })),
         };
       },
       'leases',

@@ -1,4 +1,4 @@
-/** Responses with more than a thousand items use a separate encoder. The generated decoders are the oracle. */
+/** Tests responses with more than a thousand items, which use a separate encoder. The generated decoders check them. */
 import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
 import { GrpcClient } from '@polder/client/grpc/client';
 import { text, utf8 } from '@polder/core';

@@ -89,8 +89,8 @@ describe('a long range', () => {
     ['nothing is kept, so it is read again', 0, {}],
     ['a part of it is kept', 40_000, { keysOnly: true }],
     ['it is sorted', 0, { sortTarget: 'value', sortOrder: 'descend' }],
-  ] as const)('has the same bytes as a short one would, if %s', async (_, maxBufferedBytes, more) => {
-    const request = { ...READ, ...more };
+  ] as const)('has the same bytes as a short one would, if %s', async (_, maxBufferedBytes, overrides) => {
+    const request = { ...READ, ...overrides };
     const response = await LongRangeResponse.of(openLongRange(request), HEADER, NEVER_ABORTED, maxBufferedBytes);
     await store.propose({ type: 'deleteRange', ...ALL });
     const bytes = await readAll(response);
@@ -141,13 +141,13 @@ describe('a long range', () => {
       method: 'POST',
       body: JSON.stringify(request),
     });
-    const { header, kvs, more, count } = (await response.json()) as {
+    const { header, kvs, more: overrides, count } = (await response.json()) as {
       header: object;
       kvs: { key: string; value: string }[];
       more: boolean;
       count: string;
     };
-    expect([header, more, count]).toEqual([expect.objectContaining({ raft_term: '7' }), true, `${KEYS}`]);
+    expect([header, overrides, count]).toEqual([expect.objectContaining({ raft_term: '7' }), true, `${KEYS}`]);
     const names = kvs.map(({ value }) => Buffer.from(value, 'base64').toString());
     const expected = rpc.RangeResponse.decode(
       await call('Range', rpc.RangeRequest, { ...ALL, limit: BigInt(KEYS - 1) }),

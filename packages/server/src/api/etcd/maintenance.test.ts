@@ -138,7 +138,7 @@ describe('a backup over gRPC', () => {
     stream.onMessage(new Uint8Array(0));
     await expect.poll(() => endReasons.length).toBe(1);
     const bytes = (responses: readonly SnapshotResponse[]) => Buffer.concat(responses.map(({ blob }) => blob));
-    const hashAll = bytes(received.splice(0));
+    const firstBackup = bytes(received.splice(0));
     isSlow = true;
     stream.onMessage(new Uint8Array(0));
     for (let round = 0; endReasons.length < 2; round++) {
@@ -147,7 +147,7 @@ describe('a backup over gRPC', () => {
       stream.onDrain?.();
       await yieldToEventLoop();
     }
-    expect(bytes(received).equals(hashAll)).toBe(true);
+    expect(bytes(received).equals(firstBackup)).toBe(true);
   });
 
   it('releases the store if its client reads nothing for a minute', async () => {

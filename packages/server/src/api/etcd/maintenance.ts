@@ -106,6 +106,6 @@ function downgradeError({ action, version }: DowngradeRequest): GrpcError {
     return new GrpcError(GrpcCode.failedPrecondition, 'etcdserver: no inflight downgrade job');
   }
   const isVersion = /^\d+\.\d+(\.\d+)?$/.test(version);
-  const why = isVersion ? 'invalid downgrade target version' : 'wrong downgrade target version format';
-  return new GrpcError(GrpcCode.invalidArgument, `etcdserver: ${why}`);
+  const reason = isVersion ? 'invalid downgrade target version' : 'wrong downgrade target version format';
+  return new GrpcError(GrpcCode.invalidArgument, `etcdserver: ${reason}`);
 }

@@ -12,7 +12,7 @@ import { checkPermission, storeError } from './errors.ts';
 import type { HeaderFields } from './response-bytes.ts';
 
 /**
- * Creates a unary method that translates store errors into etcd errors. `list` names a repeated field of the response
+ * Creates a unary method that translates store errors into etcd errors. `listField` names a repeated field of the response
  * that may be long; it must be the last field.
  */
 export function unary<Request, Response>(
@@ -20,16 +20,16 @@ export function unary<Request, Response>(
   requests: MessageFns<Request>,
   responses: MessageFns<Response>,
   handle: (request: Request, signal: AbortSignal, timeoutMs: number | null) => Promise<Response>,
-  list?: keyof Response,
+  listField?: keyof Response,
 ): [string, GrpcMethod] {
   const method: GrpcMethod = {
     type: 'unary',
     handle: async (message, signal, timeoutMs) => {
       try {
         const response = await handle(decode(requests, message), signal, timeoutMs);
-        return list === undefined
+        return listField === undefined
           ? responses.encode(response).finish()
-          : await encodeListResponse(responses, response, list, signal);
+          : await encodeListResponse(responses, response, listField, signal);
       } catch (error) {
         throw storeError(error, signal);
       }
@@ -42,14 +42,14 @@ export function unary<Request, Response>(
 function encodeListResponse<Response>(
   responses: MessageFns<Response>,
   response: Response,
-  list: keyof Response,
+  listField: keyof Response,
   signal: AbortSignal,
 ): Uint8Array | Promise<LongResponse> {
-  const items = response[list] as readonly unknown[];
+  const items = response[listField] as readonly unknown[];
   if (!isLong(items)) return responses.encode(response).finish();
   const empty = responses.decode(new Uint8Array(0));
-  const start = responses.encode({ ...response, [list]: [] }).finish();
-  const encode = (slice: readonly unknown[]) => responses.encode({ ...empty, [list]: slice }).finish();
+  const start = responses.encode({ ...response, [listField]: [] }).finish();
+  const encode = (slice: readonly unknown[]) => responses.encode({ ...empty, [listField]: slice }).finish();
   return EncodedResponse.ofList(start, items, encode, signal);
 }
 

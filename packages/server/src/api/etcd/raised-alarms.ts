@@ -27,11 +27,11 @@ function nextVersion({ version }: AlarmSet, ids: readonly string[]): AlarmSet {
   return { version: Math.max(version + 1, Date.now()), ids };
 }
 
-/** Returns the newer set, or the union if the versions are equal. Returns `own` itself if nothing changes. */
-export function mergeAlarmSets(own: AlarmSet, other: AlarmSet): AlarmSet {
-  if (other.version !== own.version) return other.version > own.version ? other : own;
-  const ids = [...new Set([...own.ids, ...other.ids])].slice(0, MAX_ALARMS);
-  return ids.length > own.ids.length ? { version: own.version, ids } : own;
+/** Returns the newer set, or the union if the versions are equal. Returns `local` itself if nothing changes. */
+export function mergeAlarmSets(local: AlarmSet, other: AlarmSet): AlarmSet {
+  if (other.version !== local.version) return other.version > local.version ? other : local;
+  const ids = [...new Set([...local.ids, ...other.ids])].slice(0, MAX_ALARMS);
+  return ids.length > local.ids.length ? { version: local.version, ids } : local;
 }
 
 /** Returns null if the value is not a set of alarms. */

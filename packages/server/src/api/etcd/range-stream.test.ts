@@ -62,11 +62,11 @@ function merge(chunks: readonly rpc.RangeResponse[]): rpc.RangeResponse {
 }
 
 /** Opens a stream whose client reads nothing until `onDrain`. */
-function openSlowStream(from: MemoryStore, stallMs?: number) {
-  const [, method] = rangeStreamMethod(from, stallMs);
+function openSlowStream(sourceStore: MemoryStore, stallMs?: number) {
+  const [, method] = rangeStreamMethod(sourceStore, stallMs);
   assert(method.type === 'duplex', 'RangeStream is a stream');
-  const view = from.machine.versions.view();
-  vi.spyOn(from.machine.versions, 'view').mockReturnValueOnce(view);
+  const view = sourceStore.machine.versions.view();
+  vi.spyOn(sourceStore.machine.versions, 'view').mockReturnValueOnce(view);
   const seen = { chunks: [] as rpc.RangeResponse[], end: null as unknown, closeView: vi.spyOn(view.current, 'close') };
   const finish = (end: unknown): void => {
     seen.end ??= end;
