@@ -9,7 +9,7 @@ const testFiles = sources.filter((path) => path.endsWith('.test.ts'));
 const allTitles = testFiles.flatMap((path) => titles(text(path)));
 
 /** Returns the modules that a file names by relative path: in imports, and in URLs for a bundler or a child process. */
-function relativeImportsOf(path: string): string[] {
+function listRelativeImports(path: string): string[] {
   const specifiers = text(path).matchAll(
     /\b(?:from |import |(?:import|require|URL)\(\s*)'(\.\.?\/[^']+\.(?:tsx?|[cm]?js))'/g,
   );
@@ -28,8 +28,8 @@ describe('the tree', () => {
 
   test('every package has a licence and a README, which npm publishes with it', () => {
     const packages = tree.filter((path) => /^packages\/[^/]+\/package\.json$/.test(path)).map(dirname);
-    const wanted = packages.flatMap((folder) => [`${folder}/LICENSE`, `${folder}/README.md`]);
-    expect(wanted.filter((path) => !tree.includes(path))).toEqual([]);
+    const requiredFiles = packages.flatMap((folder) => [`${folder}/LICENSE`, `${folder}/README.md`]);
+    expect(requiredFiles.filter((path) => !tree.includes(path))).toEqual([]);
   });
 
   test('file names are kebab-case', () => {
@@ -60,15 +60,15 @@ const ROWS = {
 
 describe.each(Object.entries(ROWS))('the folders of %s', (name, rows) => {
   const source = `packages/${name}/src/`;
-  const rowOf = (path: string) => rows.findIndex((row) => row.includes(path.slice(source.length).split('/')[0] ?? ''));
-  const folderOf = (path: string) => path.slice(source.length).split('/')[0];
+  const findRow = (path: string) => rows.findIndex((row) => row.includes(path.slice(source.length).split('/')[0] ?? ''));
+  const topFolder = (path: string) => path.slice(source.length).split('/')[0];
   const production = sources.filter(
     (path) =>
       path.startsWith(source) && path.slice(source.length).includes('/') && !/\/testing\/|\.test|\.fixture/.test(path),
   );
 
   test('each folder is assigned to a row', () => {
-    expect(production.filter((path) => rowOf(path) < 0)).toEqual([]);
+    expect(production.filter((path) => findRow(path) < 0)).toEqual([]);
   });
 
   test('are listed in docs/ARCHITECTURE.md with their rows', () => {
@@ -80,14 +80,14 @@ describe.each(Object.entries(ROWS))('the folders of %s', (name, rows) => {
   });
 
   test('import only from rows below their own', () => {
-    const upwards = production.flatMap((path) =>
+    const upwardImports = production.flatMap((path) =>
       [...text(path).matchAll(/^(?:import|export|\}) [^;]*?from '(\.[^']+)';$/gm)]
         .map((match) => join(dirname(path), match[1] ?? ''))
-        .filter((target) => !target.includes('/generated/') && folderOf(target) !== folderOf(path))
-        .filter((target) => rowOf(target) <= rowOf(path))
+        .filter((target) => !target.includes('/generated/') && topFolder(target) !== topFolder(path))
+        .filter((target) => findRow(target) <= findRow(path))
         .map((target) => `${path} imports ${target}`),
     );
-    expect(upwards).toEqual([]);
+    expect(upwardImports).toEqual([]);
   });
 });
 
@@ -119,24 +119,24 @@ describe('dependencies', () => {
   const manifests = tree.filter((path) => /^(packages\/[^/]+\/|scripts\/node\/)?package\.json$/.test(path));
 
   test('every dependency of every package has its line in docs/DEPENDENCIES.md', () => {
-    const known = text('docs/DEPENDENCIES.md');
+    const documentation = text('docs/DEPENDENCIES.md');
     const missing = manifests.flatMap((path) => {
       const manifest = JSON.parse(text(path)) as Record<string, Record<string, string> | undefined>;
       return ['dependencies', 'devDependencies', 'optionalDependencies', 'peerDependencies']
         .flatMap((field) => Object.keys(manifest[field] ?? {}))
-        .filter((name) => !name.startsWith('@polder/') && !known.includes(`\`${name}\``));
+        .filter((name) => !name.startsWith('@polder/') && !documentation.includes(`\`${name}\``));
     });
     expect(missing).toEqual([]);
   });
 
   test('versions are exact: what was tested is what is installed', () => {
-    const loose = manifests.flatMap((path) => {
+    const inexactVersions = manifests.flatMap((path) => {
       const manifest = JSON.parse(text(path)) as Record<string, Record<string, string> | undefined>;
       return ['dependencies', 'devDependencies', 'optionalDependencies']
         .flatMap((field) => Object.entries(manifest[field] ?? {}))
         .filter(([name, version]) => !name.startsWith('@polder/') && !/^\d+\.\d+\.\d+(-[\w.]+)?$/.test(version));
     });
-    expect(loose).toEqual([]);
+    expect(inexactVersions).toEqual([]);
   });
 
   test('an installation from git, for which npm reads only the root’s package.json, brings what every package needs', () => {
@@ -201,29 +201,29 @@ describe('imports across packages', () => {
       path.startsWith('bench/') ||
       // Vite compiles only the relative imports of its configuration, and Node 22.12 strips no types.
       path === 'vitest.config.ts';
-    const crossing = code
-      .flatMap((path) => relativeImportsOf(path).map((target) => ({ path, target })))
+    const crossPackageImports = code
+      .flatMap((path) => listRelativeImports(path).map((target) => ({ path, target })))
       .filter(({ path, target }) => {
         const [, owner] = /^(packages\/[^/]+\/|test\/support\/)(?:src|dist)\//.exec(target) ?? [];
         return owner !== undefined && !path.startsWith(owner);
       });
-    expect(crossing.filter((each) => !isAllowed(each)).map(({ path, target }) => `${path} imports ${target}`)).toEqual(
+    expect(crossPackageImports.filter((each) => !isAllowed(each)).map(({ path, target }) => `${path} imports ${target}`)).toEqual(
       [],
     );
   });
 
   // loaded-modules.test.ts observes what a running member loads. These two rules cover all other commands.
   test('only simulate, plan and chaos import the simulator', () => {
-    const importing = commands.filter((path) => /from '@polder\/core\/(simulation|explore)'/.test(text(path)));
-    expect(importing.filter((path) => !/^packages\/cli\/src\/(simulate|plan|chaos(?!\/member))\//.test(path))).toEqual(
+    const importers = commands.filter((path) => /from '@polder\/core\/(simulation|explore)'/.test(text(path)));
+    expect(importers.filter((path) => !/^packages\/cli\/src\/(simulate|plan|chaos(?!\/member))\//.test(path))).toEqual(
       [],
     );
   });
 
   test('only chaos imports the member whose disk and clock can be broken', () => {
-    const importing = commands.filter((path) =>
-      relativeImportsOf(path).some((target) => target.includes('/chaos/member/')),
+    const importers = commands.filter((path) =>
+      listRelativeImports(path).some((target) => target.includes('/chaos/member/')),
     );
-    expect(importing.filter((path) => !path.startsWith('packages/cli/src/chaos/'))).toEqual([]);
+    expect(importers.filter((path) => !path.startsWith('packages/cli/src/chaos/'))).toEqual([]);
   });
 });

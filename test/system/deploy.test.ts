@@ -4,16 +4,16 @@ import { fileURLToPath } from 'node:url';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, test } from 'vitest';
 
-const ISOLATED = ['--net', '--mount', '--pid', '--fork', '--kill-child', '--mount-proc'];
+const UNSHARE_FLAGS = ['--net', '--mount', '--pid', '--fork', '--kill-child', '--mount-proc'];
 const canIsolate =
-  spawnSync('unshare', [...ISOLATED, 'ip', 'link']).status === 0 && spawnSync('etcdctl', ['version']).status === 0;
+  spawnSync('unshare', [...UNSHARE_FLAGS, 'ip', 'link']).status === 0 && spawnSync('etcdctl', ['version']).status === 0;
 if (!canIsolate)
   console.warn('SKIPPED: docs/DEPLOY.md is followed only on Linux, as root, with iproute2 and etcd-client');
 
-function run(what: 'hosts' | 'containers'): string {
+function run(target: 'hosts' | 'containers'): string {
   const scratch = temporaryDirectory();
   const fixture = fileURLToPath(new URL('deploy-hosts.fixture.ts', import.meta.url));
-  const command = [...ISOLATED, process.execPath, fixture, scratch, what];
+  const command = [...UNSHARE_FLAGS, process.execPath, fixture, scratch, target];
   return execFileSync('unshare', command, { encoding: 'utf8', timeout: 600_000 });
 }
 

@@ -9,11 +9,11 @@ import { fileURLToPath } from 'node:url';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, test } from 'vitest';
 
-const ISOLATED = ['--net', '--pid', '--fork', '--kill-child', '--mount-proc'];
+const UNSHARE_FLAGS = ['--net', '--pid', '--fork', '--kill-child', '--mount-proc'];
 const documentation = fileURLToPath(new URL('../../.cache/etcd', import.meta.url));
 const canRun =
   existsSync(join(documentation, 'etcd-mixin/mixin.libsonnet')) &&
-  spawnSync('unshare', [...ISOLATED, 'ip', 'link']).status === 0 &&
+  spawnSync('unshare', [...UNSHARE_FLAGS, 'ip', 'link']).status === 0 &&
   ['jsonnet', 'prometheus'].every((program) => spawnSync(program, ['--version']).status === 0);
 if (!canRun) console.warn('SKIPPED: etcd’s alerts run only on Linux, as root, after `bash .ci/install`');
 
@@ -26,7 +26,7 @@ test.runIf(canRun)(
     const scratch = temporaryDirectory();
     const fixture = fileURLToPath(new URL('../etcd/alerts.fixture.ts', import.meta.url));
     const network = ['sh', '-c', 'ip link set lo up; exec "$@"', 'sh'];
-    const command = [...ISOLATED, ...network, process.execPath, fixture, scratch, documentation];
+    const command = [...UNSHARE_FLAGS, ...network, process.execPath, fixture, scratch, documentation];
     const output = execFileSync('unshare', command, { encoding: 'utf8', timeout: 540_000, killSignal: 'SIGKILL' });
     const lines = output
       .trim()

@@ -230,9 +230,9 @@ describe('service().fetch sends what the global fetch sends', () => {
     expect(expected.result).toBe('200 done');
     const users = service('users', { ...LONG_TIMEOUT, limit: bulkhead({ limit: 1, queue: 1 }) });
     const slot = users.tryAcquire();
-    const seen = observe(each, users.fetch as Call);
+    const observation = observe(each, users.fetch as Call);
     slot[Symbol.dispose]();
-    expect(await seen).toEqual(expected);
+    expect(await observation).toEqual(expected);
   });
 
   test.each(Object.entries(REPLAYABLE))('in retries and hedges: %s', async (_, each) => {

@@ -31,8 +31,8 @@ const BUGS: readonly Bug[] = [
 test.each(BUGS)('the story of %s names the line', (...mistake) => expectStory(mistake));
 
 test.each(BUGS)('recording the story of %s does not change the run', async (_name, service) => {
-  const searched = await loadScenario(service);
-  expect(await play(searched, 2, { onBegin: (begun) => new StoryRecorder(begun) })).toEqual(await play(searched, 2));
+  const serviceScenario = await loadScenario(service);
+  expect(await play(serviceScenario, 2, { onBegin: (begun) => new StoryRecorder(begun) })).toEqual(await play(serviceScenario, 2));
 });
 
 test('a story quotes a multi-line call in full', async () => {
@@ -40,9 +40,9 @@ test('a story quotes a multi-line call in full', async () => {
 });
 
 describe('an Express service that knows nothing of the simulator', () => {
-  const original = join(root, 'test/services/library');
-  const broken = join(root, 'test/dist/library');
-  afterAll(() => rm(broken, { recursive: true, force: true }));
+  const originalDirectory = join(root, 'test/services/library');
+  const modifiedDirectory = join(root, 'test/dist/library');
+  afterAll(() => rm(modifiedDirectory, { recursive: true, force: true }));
 
   const once = check('Once', (history) => {
     const lent = history.filter(({ type }) => type === 'ok').map(({ key }) => key);
@@ -62,21 +62,21 @@ describe('an Express service that knows nothing of the simulator', () => {
       const reader = fresh();
       return { f: 'borrow', key: `book-${reader >> 3}`, value: reader };
     });
-    const built = scenario({ replicas, faultPhaseUs: seconds(1), thinkUs: 50_000 })
+    const baseScenario = scenario({ replicas, faultPhaseUs: seconds(1), thinkUs: 50_000 })
       .workload(loans)
       .faults(crash());
-    return built.check(once) as unknown as AnyScenario;
+    return baseScenario.check(once) as unknown as AnyScenario;
   }
 
   test('violates no invariant when unmodified', async () => {
-    expect((await run(await createLendingScenario(original), { seeds: 20 })).violations).toEqual([]);
+    expect((await run(await createLendingScenario(originalDirectory), { seeds: 20 })).violations).toEqual([]);
   });
 
   test('gets a story that names the line from which an `await` was removed', async () => {
-    await cp(original, broken, { recursive: true });
-    const routes = join(broken, 'routes.cjs');
+    await cp(originalDirectory, modifiedDirectory, { recursive: true });
+    const routes = join(modifiedDirectory, 'routes.cjs');
     await writeFile(routes, (await readFile(routes, 'utf8')).replace('await store.save(', 'store.save('));
-    const story = await firstStory(await createLendingScenario(broken));
+    const story = await firstStory(await createLendingScenario(modifiedDirectory));
     expectLine(story, routes, 'store.save(', /writes .* to loans\.json/);
   });
 });

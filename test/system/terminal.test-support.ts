@@ -47,7 +47,7 @@ export class Terminal {
   /** Starts a command in the terminal's network namespace, or in the machine's network if `needsRegistry` is set. */
   start(command: string, { needsRegistry = false } = {}): RunningCommand {
     const enter = ['nsenter', `--target=${this.#network.pid}`, '--user', '--net', '--preserve-credentials'];
-    // One stream, as on a terminal: with two, a later line of stderr can be read before an earlier one of stdout.
+    // Merge stderr into stdout, as a terminal does. With two streams, lines could be read out of order.
     const [program, ...args] = [...(needsRegistry ? [] : enter), 'sh', '-c', `exec 2>&1; ${command}`];
     const child = spawn(program, args, { cwd: this.directory, env: this.#env, detached: true });
     child.stdin.end();

@@ -9,28 +9,28 @@ import { fileURLToPath } from 'node:url';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, test } from 'vitest';
 
-const RELEASED = '8eb0bdf';
-const ISOLATED = ['--net', '--mount', '--pid', '--fork', '--kill-child', '--mount-proc'];
+const RELEASED_COMMIT = '8eb0bdf';
+const UNSHARE_FLAGS = ['--net', '--mount', '--pid', '--fork', '--kill-child', '--mount-proc'];
 const project = fileURLToPath(new URL('../..', import.meta.url));
 const succeeds = (command: string, ...args: string[]): boolean => spawnSync(command, args, { cwd: project }).status === 0;
 const canRun =
-  succeeds('unshare', ...ISOLATED, 'ip', 'link') &&
+  succeeds('unshare', ...UNSHARE_FLAGS, 'ip', 'link') &&
   succeeds('etcdctl', 'version') &&
-  succeeds('git', 'cat-file', '-e', `${RELEASED}^{commit}`);
+  succeeds('git', 'cat-file', '-e', `${RELEASED_COMMIT}^{commit}`);
 if (!canRun)
-  console.warn(`SKIPPED: an operator's year needs Linux, root, iproute2, etcd-client, and the commit ${RELEASED}`);
+  console.warn(`SKIPPED: an operator's year needs Linux, root, iproute2, etcd-client, and the commit ${RELEASED_COMMIT}`);
 
 /** Builds the first release with the dependencies of this checkout. */
 function buildReleased(directory: string): void {
   mkdirSync(directory, { recursive: true });
-  execFileSync('sh', ['-c', `git archive ${RELEASED} | tar x -C '${directory}'`], { cwd: project });
+  execFileSync('sh', ['-c', `git archive ${RELEASED_COMMIT} | tar x -C '${directory}'`], { cwd: project });
   const modules = join(directory, 'node_modules');
   const bin = join(modules, '.bin');
   mkdirSync(join(modules, '@polder'), { recursive: true });
   mkdirSync(bin);
-  const ours = ['@polder', 'polder', '.bin'];
+  const excludedNames = ['@polder', 'polder', '.bin'];
   for (const name of readdirSync(join(project, 'node_modules'))) {
-    if (!ours.includes(name)) symlinkSync(join(project, 'node_modules', name), join(modules, name));
+    if (!excludedNames.includes(name)) symlinkSync(join(project, 'node_modules', name), join(modules, name));
   }
   for (const name of readdirSync(join(project, 'node_modules/.bin'))) {
     if (name !== 'polder') symlinkSync(join(project, 'node_modules/.bin', name), join(bin, name));
@@ -47,10 +47,10 @@ test.runIf(canRun)(
   "a year of operations loses no acknowledged write",
   () => {
     const scratch = temporaryDirectory();
-    buildReleased(join(scratch, 'versions', RELEASED));
+    buildReleased(join(scratch, 'versions', RELEASED_COMMIT));
     symlinkSync(project, join(scratch, 'versions/main'));
     const fixture = fileURLToPath(new URL('year-hosts.fixture.ts', import.meta.url));
-    const output = execFileSync('unshare', [...ISOLATED, process.execPath, fixture, scratch], {
+    const output = execFileSync('unshare', [...UNSHARE_FLAGS, process.execPath, fixture, scratch], {
       encoding: 'utf8',
       timeout: 1_800_000,
     });

@@ -3,19 +3,19 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
-const created = new Set<string>();
+const createdDirectories = new Set<string>();
 
 /** Creates an empty directory. It is removed after the current test file, or when a process outside Vitest exits. */
 export function temporaryDirectory(): string {
-  if (created.size === 0) process.once('exit', removeTemporaryDirectories);
+  if (createdDirectories.size === 0) process.once('exit', removeTemporaryDirectories);
   const directory = mkdtempSync(join(tmpdir(), 'polder-'));
-  created.add(directory);
+  createdDirectories.add(directory);
   return directory;
 }
 
 export function removeTemporaryDirectories(): void {
   process.off('exit', removeTemporaryDirectories);
   // A process that was just killed may still create a file, which makes the first attempt fail with ENOTEMPTY.
-  for (const directory of created) rmSync(directory, { recursive: true, force: true, maxRetries: 5 });
-  created.clear();
+  for (const directory of createdDirectories) rmSync(directory, { recursive: true, force: true, maxRetries: 5 });
+  createdDirectories.clear();
 }

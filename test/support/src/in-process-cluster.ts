@@ -122,8 +122,9 @@ export async function withCurrentRoles<Each extends Replica>({
 }
 
 /**
- * Runs an experiment that relies on the roles in its cluster and causes `elections` elections itself. A busy machine may
- * cause more. Such a run proves nothing, so it is retried on the next cluster from `prepare`; the tenth run always counts.
+ * Runs an experiment that relies on its cluster's current roles and is expected to cause `elections` elections. A busy
+ * machine may cause more. Such a run proves nothing, so it is retried on a new cluster from `prepare`. The tenth run
+ * always counts.
  */
 export async function withElections<Each extends Replica, Result>(
   elections: number,

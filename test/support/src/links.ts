@@ -1,4 +1,4 @@
-/** Faults on the links of a Polder member that was started as `breakable`. */
+/** Injects network faults between a Polder member and its peers. The member must have been started as `breakable`. */
 import type { LinkRule } from '@polder/server';
 
 const TIMEOUT_MS = 60_000;

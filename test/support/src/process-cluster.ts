@@ -152,12 +152,12 @@ export class ProcessCluster {
 
   /** Waits until all members follow the same leader. Rejects immediately if a member has exited. */
   leader(): Promise<ProcessMember> {
-    const viewOf = (member: ProcessMember): Promise<LeaderView | null> => {
+    const fetchView = (member: ProcessMember): Promise<LeaderView | null> => {
       if (isAlive(member)) return fetchLeaderView(member);
       const message = `Member ${member.name} of ${this.#program.name} is not running. Last output:\n${this.#output}`;
       throw Object.assign(new Error(message), { code: 'MemberExited' });
     };
-    return waitForLeader(this.members, viewOf, { pollMs: LEADER_POLL_MS });
+    return waitForLeader(this.members, fetchView, { pollMs: LEADER_POLL_MS });
   }
 
   /** Ends all processes and deletes their data, which for a benchmark may be gigabytes. */

@@ -29,7 +29,7 @@ export class FaultyProxy {
   }
 
   static async start(targetPort: number): Promise<FaultyProxy> {
-    // Otherwise the proxy would close a connection whose client still reads.
+    // Allow half-open connections. Otherwise the proxy would close one whose client is still reading.
     const server = createServer({ allowHalfOpen: true });
     await once(server.listen(0, '127.0.0.1'), 'listening');
     return new FaultyProxy(server, targetPort);

@@ -5,19 +5,19 @@ import { fileURLToPath } from 'node:url';
 
 export const root = fileURLToPath(new URL('../../..', import.meta.url));
 
-const skipped = new Set(['node_modules', 'dist', 'generated', '.git', '.cache', 'coverage', 'polder-data']);
+const SKIPPED_NAMES = new Set(['node_modules', 'dist', 'generated', '.git', '.cache', 'coverage', 'polder-data']);
 
 /** Lists every file and folder of the repository, relative to its root, with `/` as separator. Folders end with `/`. */
 export function walk(folder: string = root): string[] {
-  const found: string[] = [];
+  const paths: string[] = [];
   for (const entry of readdirSync(folder, { withFileTypes: true })) {
-    if (skipped.has(entry.name)) continue;
+    if (SKIPPED_NAMES.has(entry.name)) continue;
     const path = join(folder, entry.name);
     const name = relative(root, path).split(sep).join('/');
-    if (entry.isDirectory()) found.push(`${name}/`, ...walk(path));
-    else if (entry.isFile()) found.push(name);
+    if (entry.isDirectory()) paths.push(`${name}/`, ...walk(path));
+    else if (entry.isFile()) paths.push(name);
   }
-  return found;
+  return paths;
 }
 
 /** The Markdown files that users read: those in the root, the manual, and the READMEs in packages. */

@@ -1,4 +1,7 @@
-/** Oracles for code that writes real files: what a power loss could still undo, and what other users could read. */
+/**
+ * Test oracles for code that writes real files. They list data that a power loss could still lose, and files that other
+ * users could read.
+ */
 import fs, { type BigIntStats } from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import { dirname, join, relative } from 'node:path';
@@ -33,14 +36,14 @@ class DurabilityRecorder {
   }
 
   violations(ignored: RegExp | undefined): string[] {
-    const found = [...this.#earlyRenames];
+    const problems = [...this.#earlyRenames];
     for (const [path, stats] of this.#entries()) {
       const name = relative(this.#root, path);
       if (name === '' || ignored?.test(name) === true) continue;
-      if (this.#syncedNames.get(path) !== stats.ino) found.push(`${name}: its directory was not synced`);
-      if (!this.#isContentSynced(stats)) found.push(`${name}: its content was not synced`);
+      if (this.#syncedNames.get(path) !== stats.ino) problems.push(`${name}: its directory was not synced`);
+      if (!this.#isContentSynced(stats)) problems.push(`${name}: its content was not synced`);
     }
-    return found;
+    return problems;
   }
 
   stop(): void {

@@ -8,8 +8,8 @@ import type { ProcessCluster, ProcessMember } from '../process-cluster.ts';
 
 const LONG_TIMEOUT = { timeout: '60s' };
 /**
- * A client renews after a third of the TTL and gives up at nine tenths, which leaves it 6.8 s to fail over. That covers a
- * split vote (up to 2 s per round) and a connection attempt to the silent member (2 s).
+ * A client renews after a third of the TTL and gives up at nine tenths, so this TTL leaves it 6.8 s to fail over. That
+ * covers a split vote (up to 2 s per round) and a connection attempt to the unresponsive member (2 s).
  */
 const LEASE_TTL_MS = 12_000;
 
@@ -53,9 +53,9 @@ export function clusterContract(name: string, start: () => Promise<ProcessCluste
       await store.put('faults', 'watched', LONG_TIMEOUT);
       await first;
       await expect.poll(() => events[0]?.endpoint).toBeTruthy();
-      const used = cluster.members.find(({ address }) => address === events[0]?.endpoint);
-      if (used === undefined) throw new Error(`No member has the address ${events[0]?.endpoint}.`);
-      await injectFault(cluster, used);
+      const usedMember = cluster.members.find(({ address }) => address === events[0]?.endpoint);
+      if (usedMember === undefined) throw new Error(`No member has the address ${events[0]?.endpoint}.`);
+      await injectFault(cluster, usedMember);
       expect((await store.get('faults', LONG_TIMEOUT)).entry?.text).toBe('watched');
       await store.put('faults', 'after', LONG_TIMEOUT);
       expect((await changes.next()).value).toMatchObject({ entry: { text: 'after' } });

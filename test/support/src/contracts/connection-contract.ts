@@ -59,7 +59,7 @@ export function connectionContract(name: string, start: () => Promise<ProxiedSer
 
     it('rejects invalid arguments before it sends them', async () => {
       await using store = await openStore();
-      const wrong = [
+      const invalidCalls = [
         store.put('', 'x'),
         store.put('a', 7 as never),
         store.put(new Uint8Array([0xff]), 'x'),
@@ -72,7 +72,7 @@ export function connectionContract(name: string, start: () => Promise<ProxiedSer
         connect(['http://10.0.0.1:1', 'https://10.0.0.1:1']),
         connect(['10.0.0.1:1'], { user: { name: 'ann' }, passwort: 'x' } as never),
       ];
-      for (const call of wrong) expect(await failureOf(call)).toMatchObject({ code: 'Misused', outcome: 'notApplied' });
+      for (const call of invalidCalls) expect(await failureOf(call)).toMatchObject({ code: 'Misused', outcome: 'notApplied' });
     });
 
     it('reports requests that the server rejects as notApplied', async () => {

@@ -226,8 +226,8 @@ function replaceContract(it: Test, rules: JobOptions): void {
   it('`replace` debounces: only the last value runs, at the last due time', async (scene) => {
     const store = await scene.open();
     const queue = store.queue('mail');
-    const replace = async (value: number, more: JobOptions = {}): Promise<boolean> =>
-      (await queue.add(value, { ...rules, id: 'A', replace: true, ...more })).isNew;
+    const replace = async (value: number, extraOptions: JobOptions = {}): Promise<boolean> =>
+      (await queue.add(value, { ...rules, id: 'A', replace: true, ...extraOptions })).isNew;
     expect([await replace(1), await replace(2, { after: '1h' })]).toEqual([true, false]);
     const beforeMs = scene.world.clock.wallMs();
     expect(await replace(3, { after: '2h' })).toBe(false);

@@ -194,8 +194,8 @@ export function queueContract(start: StartWorld): void {
       const queue = store.queue<string>('mail');
       const add = (id: string) => store.transact((t) => queue.add('x', { id, transaction: t }), { once });
       await add('A');
-      const [known] = (await store.range({ prefix: 'queues/mail/ids/' })).entries;
-      await scene.world.revoke(known?.lease ?? 0n);
+      const [idEntry] = (await store.range({ prefix: 'queues/mail/ids/' })).entries;
+      await scene.world.revoke(idEntry?.lease ?? 0n);
       expect(await add('B')).toEqual({ id: 'B', isNew: true });
     });
   }

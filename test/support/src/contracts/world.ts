@@ -1,4 +1,7 @@
-/** The environment of the recipes' contract tests: a store, its clients, and ways to interfere with them. */
+/**
+ * The environment in which the contract tests of recipes (locks, queues and so on) run: a store, its clients, and ways
+ * to inject faults.
+ */
 
 import { type BasicStore, ClientError, type Store } from '@polder/client';
 import type { KeepLeaseOptions } from '@polder/client/lease';
@@ -6,7 +9,10 @@ import { test } from 'vitest';
 
 type Clock = NonNullable<KeepLeaseOptions['clock']>;
 
-/** Implemented in the client's package, because a store with an injected clock is not public API. */
+/**
+ * A store under test. It is implemented in the client's package, because a store with an injected clock is not public
+ * API.
+ */
 export interface World {
   readonly clock: Clock;
   /** Opens a client as if in its own process. `clock` is that process's clock; its recipes use the store that `wrap` returns. */
@@ -104,7 +110,7 @@ export class SkippingClock implements Clock {
  * caller gets `Unknown`.
  */
 export function withLostResponses(store: BasicStore, shouldDrop: () => boolean): BasicStore {
-  const lossy = async <T>(response: Promise<T>): Promise<T> => {
+  const maybeLoseResponse = async <T>(response: Promise<T>): Promise<T> => {
     const value = await response;
     if (shouldDrop()) throw new ClientError('Unknown', 'unknown', 'The answer was lost, as the test asked.');
     return value;
@@ -113,10 +119,10 @@ export function withLostResponses(store: BasicStore, shouldDrop: () => boolean):
     get: (...input) => store.get(...input),
     range: (...input) => store.range(...input),
     watch: (...input) => store.watch(...input),
-    put: (...input) => lossy(store.put(...input)),
-    delete: (...input) => lossy(store.delete(...input)),
-    txn: (...input) => lossy(store.txn(...input)),
-    lease: (...input) => lossy(store.lease(...input)),
+    put: (...input) => maybeLoseResponse(store.put(...input)),
+    delete: (...input) => maybeLoseResponse(store.delete(...input)),
+    txn: (...input) => maybeLoseResponse(store.txn(...input)),
+    lease: (...input) => maybeLoseResponse(store.lease(...input)),
     close: () => store.close(),
   };
 }

@@ -108,8 +108,8 @@ test('any other skipped, unfinished or failing test fails the run', async () => 
   };
   const { code, summary } = await startGate(files, { allowedSkips: { 'listed.test.js': 'Only skips.' } }).ended;
   expect(code).toBe(1);
-  const named = summary.flatMap((line) => /^FAILED (\S+)\.test\.js:/.exec(line)?.[1] ?? []);
-  expect(new Set(named)).toEqual(new Set(Object.keys(files)));
+  const failedFiles = summary.flatMap((line) => /^FAILED (\S+)\.test\.js:/.exec(line)?.[1] ?? []);
+  expect(new Set(failedFiles)).toEqual(new Set(Object.keys(files)));
 });
 
 test('a command that runs no test fails, such as one whose build broke', async () => {

@@ -27,7 +27,7 @@ for (const name of ['spawnSync', 'execSync', 'execFileSync'] as const) {
 }
 syncBuiltinESMExports();
 
-/** Returns whether real time was used since the previous call. */
+/** Returns whether a process, thread or socket was used since the previous call. */
 export function takeRealTimeUse(): boolean {
   const wasUsed = isUsed;
   isUsed = false;

@@ -6,7 +6,7 @@ type Exports = Readonly<Record<string, string | { readonly default: string }>>;
 const PACKAGES = new URL('../../../../packages/', import.meta.url);
 const exportsByPackage = new Map<string, Exports>();
 
-function exportsOf(name: string): Exports {
+function readExports(name: string): Exports {
   const exports: Exports =
     exportsByPackage.get(name) ?? JSON.parse(readFileSync(new URL(`${name}/package.json`, PACKAGES), 'utf8')).exports;
   exportsByPackage.set(name, exports);
@@ -17,7 +17,7 @@ function exportsOf(name: string): Exports {
 export function sourceOf(specifier: string): URL | null {
   const [, name, subpath = ''] = /^@polder\/(core|resilience|client|server|testing)(\/.*)?$/.exec(specifier) ?? [];
   if (name === undefined) return null;
-  for (const [pattern, target] of Object.entries(exportsOf(name))) {
+  for (const [pattern, target] of Object.entries(readExports(name))) {
     const prefix = pattern.slice(1).replace(/\*$/, '');
     const matches = pattern.endsWith('*') ? subpath.startsWith(prefix) : subpath === prefix;
     if (!matches || typeof target === 'string') continue;

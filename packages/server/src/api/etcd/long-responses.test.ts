@@ -141,13 +141,13 @@ describe('a long range', () => {
       method: 'POST',
       body: JSON.stringify(request),
     });
-    const { header, kvs, more: overrides, count } = (await response.json()) as {
+    const { header, kvs, more, count } = (await response.json()) as {
       header: object;
       kvs: { key: string; value: string }[];
       more: boolean;
       count: string;
     };
-    expect([header, overrides, count]).toEqual([expect.objectContaining({ raft_term: '7' }), true, `${KEYS}`]);
+    expect([header, more, count]).toEqual([expect.objectContaining({ raft_term: '7' }), true, `${KEYS}`]);
     const names = kvs.map(({ value }) => Buffer.from(value, 'base64').toString());
     const expected = rpc.RangeResponse.decode(
       await call('Range', rpc.RangeRequest, { ...ALL, limit: BigInt(KEYS - 1) }),
