@@ -20,11 +20,11 @@ function parseOptions(file: string, name: string): [option: string, byDefault: s
     new RegExp(`^(?:export )?interface ${name}\\b(.*)\n([^]*?)^}`, 'm').exec(text(file)) ?? [];
   const inherited = Object.entries(BASES).flatMap(([base, path]) => (head.includes(base) ? parseOptions(path, base) : []));
   const fields = [...body.matchAll(/([^]*?)^ {2}readonly (\w+)/gm)].filter(([field]) => !field.includes('@deprecated'));
-  const own = fields.map(([, comment = '', option = '']): [string, string | undefined] => [
+  const declared = fields.map(([, comment = '', option = '']): [string, string | undefined] => [
     option,
     /Default: (\d(?:[\d,]*\d)?(?: m?s\b)?|`[\w-]+`|false)/.exec(comment)?.[1]?.replaceAll('`', ''),
   ]);
-  return [...inherited, ...own];
+  return [...inherited, ...declared];
 }
 
 /** Returns the defaults in the first option table under `heading`, keyed by option name. */
@@ -65,8 +65,8 @@ test.each(['SIMULATION', 'SCENARIOS', 'NODE-PROGRAMS', 'DATABASES'])(
   'every function of the simulator that docs/%s.md shows comes from @polder/testing',
   (page) => {
     const [shown = ''] = text(`docs/${page}.md`).split("## Polder's own protocols");
-    const called = [...shown.matchAll(/(?<![\w.])(\w+)(?:\.\w+)?\(/g)].map(([, name = '']) => name);
-    expect(called.filter((name) => name in simulation && !(name in testing))).toEqual([]);
+    const calledNames = [...shown.matchAll(/(?<![\w.])(\w+)(?:\.\w+)?\(/g)].map(([, name = '']) => name);
+    expect(calledNames.filter((name) => name in simulation && !(name in testing))).toEqual([]);
     expect(shown).not.toContain("from '@polder/core");
   },
 );

@@ -56,13 +56,13 @@ const rows = [...text('docs/TROUBLESHOOTING.md').matchAll(/^\| `([A-Z]\w+)` \| (
 );
 
 test('each code that an operator or a user of the client can see has a row', () => {
-  const known = [...rows.map(({ code }) => code), ...Object.values(EXEMPT_CODES).flat()];
-  expect([...codes].filter((code) => !known.includes(code))).toEqual([]);
+  const listedCodes = [...rows.map(({ code }) => code), ...Object.values(EXEMPT_CODES).flat()];
+  expect([...codes].filter((code) => !listedCodes.includes(code))).toEqual([]);
 });
 
 test('each documented or exempt code exists in the source', () => {
-  const named = [...rows.map(({ code }) => code), ...Object.values(EXEMPT_CODES).flat()];
-  expect(named.filter((code) => !codes.has(code))).toEqual([]);
+  const listedCodes = [...rows.map(({ code }) => code), ...Object.values(EXEMPT_CODES).flat()];
+  expect(listedCodes.filter((code) => !codes.has(code))).toEqual([]);
 });
 
 test('each message appears verbatim in the source', () => {

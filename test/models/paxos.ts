@@ -34,19 +34,19 @@ interface PaxosServer {
 }
 
 export interface PaxosRules {
-  /** P2c: returns the value that a ballot must propose, given what the majority had accepted. */
-  readonly choose: (promises: readonly (Accepted | null)[], own: Proposal) => Proposal;
+  /** Paxos's rule P2c: returns the value that a ballot must propose, given what the majority had accepted. */
+  readonly choose: (promises: readonly (Accepted | null)[], ownProposal: Proposal) => Proposal;
 }
 
 const compare = (a: Ballot, b: Ballot) => a[0] - b[0] || a[1] - b[1];
 
 export const PAXOS_RULES: PaxosRules = {
-  choose: (promises, own) => {
+  choose: (promises, ownProposal) => {
     let highest: Accepted | null = null;
     for (const accepted of promises) {
       if (accepted !== null && (highest === null || compare(accepted.ballot, highest.ballot) > 0)) highest = accepted;
     }
-    return highest?.proposal ?? own;
+    return highest?.proposal ?? ownProposal;
   },
 };
 

@@ -68,8 +68,8 @@ export function registerSystem<Server, Internal>(
     actions: ({ network }) => network.filter((text, i) => text !== network[i - 1]).map(parse<Internal>),
     next: (state, envelope) => {
       const at = state.network.indexOf(encode(envelope));
-      const without = { ...state, network: state.network.filter((_, i) => i !== at) };
-      return envelope.to < serverCount ? deliverToServer(protocol, without, envelope) : deliverToClient(without, envelope);
+      const remaining = { ...state, network: state.network.filter((_, i) => i !== at) };
+      return envelope.to < serverCount ? deliverToServer(protocol, remaining, envelope) : deliverToClient(remaining, envelope);
     },
     encode,
     describe: ({ from, to, message }) =>
@@ -100,13 +100,13 @@ function start<Server, Internal>(
   clientCount: number,
 ): RegisterState<Server> {
   const ids = Array.from({ length: clientCount }, (_, i) => serverCount + i);
-  const valueOf = (id: number) => String.fromCharCode(65 + id - serverCount);
+  const valueForClient = (id: number) => String.fromCharCode(65 + id - serverCount);
   return {
     servers: Array.from({ length: serverCount }, (_, id) => protocol.start(id)),
-    clients: ids.map((id) => ({ awaits: id, open: { value: valueOf(id), after: ids.map(() => 0) }, completed: [] })),
+    clients: ids.map((id) => ({ awaits: id, open: { value: valueForClient(id), after: ids.map(() => 0) }, completed: [] })),
     network: withMessages<Internal>(
       [],
-      ids.map((id) => ({ from: id, to: id % serverCount, message: { type: 'put', request: id, value: valueOf(id) } })),
+      ids.map((id) => ({ from: id, to: id % serverCount, message: { type: 'put', request: id, value: valueForClient(id) } })),
     ),
   };
 }
@@ -135,7 +135,7 @@ function deliverToClient<Server, Internal>(
   if (client.open === null || !('request' in message) || message.request !== client.awaits) return null;
   const answer = message.type === 'getOk' ? message.value : null;
   const done: Client = { awaits: 0, open: null, completed: [...client.completed, { ...client.open, answer }] };
-  const replace = (by: Client) => state.clients.map((each, i) => (i === at ? by : each));
+  const replace = (replacement: Client) => state.clients.map((each, i) => (i === at ? replacement : each));
   if (message.type === 'getOk') return { ...state, clients: replace(done) };
   const after = replace(done).map((each) => each.completed.length);
   const reading: Client = { ...done, awaits: 2 * to, open: { value: null, after } };
@@ -163,8 +163,8 @@ function isLinearizable(clients: readonly Client[]): boolean {
       const at = done[i] as number;
       const call = client.completed[at] ?? (at === client.completed.length ? client.open : null);
       if (call === null || call.after.some((count, j) => j !== i && (done[j] as number) < count)) return false;
-      const answered = client.completed[at];
-      if (call.value === null && answered !== undefined && answered.answer !== value) return false;
+      const completedCall = client.completed[at];
+      if (call.value === null && completedCall !== undefined && completedCall.answer !== value) return false;
       return search(
         done.map((count, j) => (j === i ? count + 1 : count)),
         call.value ?? value,

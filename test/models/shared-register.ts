@@ -52,9 +52,9 @@ export function sharedRegister(servers: number): RegisterProtocol<SharedServer, 
     const tag: Tag = write === null ? highest.tag : [highest.tag[0] + 1, id];
     const value = write ?? highest.value;
     const read = write === null ? value : null;
-    const own = compare(tag, server.tag) > 0 ? { tag, value } : { tag: server.tag, value: server.value };
+    const stored = compare(tag, server.tag) > 0 ? { tag, value } : { tag: server.tag, value: server.value };
     return {
-      server: { ...own, phase: { type: 'record' as const, request, client, read, recorded: [id] } },
+      server: { ...stored, phase: { type: 'record' as const, request, client, read, recorded: [id] } },
       sends: others(id, { type: 'record', request, tag, value }),
     };
   }
@@ -69,10 +69,10 @@ export function sharedRegister(servers: number): RegisterProtocol<SharedServer, 
         if (phase?.type !== 'query' || phase.request !== request) return null;
         const rest = phase.answers.filter((each) => each.server !== from);
         const answers = [...rest, { server: from, tag: message.tag, value: message.value }];
-        const heard = { ...phase, answers: answers.sort((a, b) => a.server - b.server) };
+        const updatedPhase = { ...phase, answers: answers.sort((a, b) => a.server - b.server) };
         return answers.length === majority
-          ? record(id, server, heard)
-          : { server: { ...server, phase: heard }, sends: [] };
+          ? record(id, server, updatedPhase)
+          : { server: { ...server, phase: updatedPhase }, sends: [] };
       }
       case 'record': {
         const newer = compare(message.tag, tag) > 0 ? { tag: message.tag, value: message.value } : {};

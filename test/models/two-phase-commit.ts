@@ -36,7 +36,7 @@ export interface TwoPhaseOptions {
 
 export function twoPhaseCommit(options: TwoPhaseOptions): Model<TwoPhaseState, TwoPhaseAction> {
   const working: Manager = { state: 'working', sentPrepared: false, heardPrepared: false };
-  const all = (state: TwoPhaseState, is: ManagerState) => state.managers.every((manager) => manager.state === is);
+  const all = (state: TwoPhaseState, expectedState: ManagerState) => state.managers.every((manager) => manager.state === expectedState);
   return {
     initial: () => [{ managers: Array.from({ length: options.managers }, () => working), decision: 'none' }],
     actions: (state) => enabledActions(state, options.hasty === true),

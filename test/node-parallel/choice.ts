@@ -27,8 +27,8 @@ export function selectTests(folder: string): string[] {
     .filter((name) => {
       const text = readFileSync(join(folder, 'parallel', name), 'utf8');
       const code = text.replace(/^\s*(?:\/\/|\/?\*).*$/gm, '');
-      const required = [...code.matchAll(/\brequire\(([^)]*)\)/g)].map(([, given = '']) =>
-        given.replace(/'|node:/g, ''),
+      const required = [...code.matchAll(/\brequire\(([^)]*)\)/g)].map(([, specifier = '']) =>
+        specifier.replace(/'|node:/g, ''),
       );
       const isPlain = !/^\/\/ Flags:/m.test(text) && required.includes('../common');
       return isPlain && required.every((each) => MODULES.has(each)) && !FORBIDDEN_PATTERNS.some((pattern) => pattern.test(code));

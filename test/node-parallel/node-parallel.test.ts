@@ -16,17 +16,17 @@ it("passes Node's own tests, rejects unsupported APIs, or differs for a known re
   if (!existsSync(folder)) return skip("Node's tests are missing. Run `bash .ci/install`.");
   if (!canIsolate()) return skip('`unshare` and `ip` cannot give the tests a network of their own');
   const passingInNode = await prepare(folder);
-  const [accepted, leftOut] = [toFileNames(KNOWN_DIFFERENCES), toFileNames(SKIPPED)];
-  const selected = passingInNode.filter((name) => !leftOut.includes(name));
+  const [expectedDifferences, skippedTests] = [toFileNames(KNOWN_DIFFERENCES), toFileNames(SKIPPED)];
+  const selected = passingInNode.filter((name) => !skippedTests.includes(name));
   const outcomes = [...(await runTests('simulated', folder, selected))];
   const [passed = [], refused = [], differing = []] = ['passes', 'refused', 'differs'].map((kind) =>
     outcomes.filter(([, outcome]) => outcome.startsWith(kind)),
   );
   const others = `${refused.length} are refused, ${differing.length} differ, ${passingInNode.length - selected.length} are left out`;
   console.log(`Of ${passingInNode.length} tests that pass in Node ${process.version}, ${passed.length} pass, ${others}.`);
-  expect(differing.filter(([name]) => !accepted.includes(name))).toEqual([]);
+  expect(differing.filter(([name]) => !expectedDifferences.includes(name))).toEqual([]);
   expect(
-    passed.filter(([name]) => accepted.includes(name)),
+    passed.filter(([name]) => expectedDifferences.includes(name)),
     'these no longer differ',
   ).toEqual([]);
   // Guard against a simulator that passes by rejecting most tests as unsupported.

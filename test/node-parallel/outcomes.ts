@@ -29,12 +29,12 @@ export async function prepare(folder: string): Promise<string[]> {
     writeFileSync(join(folder, `common/${name}.js`), `module.exports = require('./all.mjs').${name};`);
   }
   const file = join(folder, `real-${process.version}.json`);
-  const known = new Map<string, string>(existsSync(file) ? JSON.parse(readFileSync(file, 'utf8')) : []);
-  const chosen = selectTests(folder);
-  const unknown = chosen.filter((name) => !known.has(name));
-  const all = new Map([...known, ...(await runTests('real', folder, unknown))]);
+  const cachedOutcomes = new Map<string, string>(existsSync(file) ? JSON.parse(readFileSync(file, 'utf8')) : []);
+  const selectedTests = selectTests(folder);
+  const uncachedTests = selectedTests.filter((name) => !cachedOutcomes.has(name));
+  const all = new Map([...cachedOutcomes, ...(await runTests('real', folder, uncachedTests))]);
   writeFileSync(file, JSON.stringify([...all]));
-  return chosen.filter((name) => all.get(name) === 'passes');
+  return selectedTests.filter((name) => all.get(name) === 'passes');
 }
 
 export async function runTests(world: 'real' | 'simulated', folder: string, names: readonly string[]) {

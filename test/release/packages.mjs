@@ -298,9 +298,9 @@ function installNode(nodePackage) {
 function runPrograms(node, cwd) {
   mkdirSync(cwd);
   symlinkSync(join(project, 'node_modules'), join(cwd, 'node_modules'), 'junction');
-  const inside = { cwd, env: { ...process.env, PATH: dirname(node) + delimiter + (process.env.PATH ?? '') } };
+  const execOptions = { cwd, env: { ...process.env, PATH: dirname(node) + delimiter + (process.env.PATH ?? '') } };
   for (const module of Object.keys(resolutions))
-    process.stdout.write(execute(node, [join(commonJs, module, 'main.js')], inside));
+    process.stdout.write(execute(node, [join(commonJs, module, 'main.js')], execOptions));
 
   for (const [name, source] of [
     ['run-resilience.mjs', runResilience],
@@ -310,21 +310,21 @@ function runPrograms(node, cwd) {
     ['run-up.mjs', runUp],
   ]) {
     writeFileSync(join(cwd, name), source);
-    process.stdout.write(execute(node, [name], inside));
+    process.stdout.write(execute(node, [name], execOptions));
   }
 
-  // The first sample of these READMEs says in a comment what it prints.
+  // In these READMEs, a comment in the first sample states its expected output.
   for (const name of ['core', 'server', 'testing']) {
     const readme = readFileSync(join(project, 'node_modules', '@polder', name, 'README.md'), 'utf8');
     const [, sample] = /```js\n(.*?)```/s.exec(readme);
-    const [, promised] = /console\.log.*\/\/ ([^:\n]+)/.exec(sample);
+    const [, expectedOutput] = /console\.log.*\/\/ ([^:\n]+)/.exec(sample);
     writeFileSync(join(cwd, 'sample.mjs'), sample);
-    const printed = execute(node, ['sample.mjs'], inside).trim();
-    if (printed !== promised) throw new Error(`The README of ${name} promises "${promised}", but prints "${printed}"`);
+    const printed = execute(node, ['sample.mjs'], execOptions).trim();
+    if (printed !== expectedOutput) throw new Error(`The README of ${name} promises "${expectedOutput}", but prints "${printed}"`);
   }
   console.log('READMEs: ok');
 
-  const help = execute(node, [join(project, 'node_modules', 'polder', 'bin', 'polder.js'), '--help'], inside);
+  const help = execute(node, [join(project, 'node_modules', 'polder', 'bin', 'polder.js'), '--help'], execOptions);
   if (!help.includes('polder')) throw new Error('polder --help says nothing');
   console.log('polder --help: ok');
 }

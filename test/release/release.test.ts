@@ -21,19 +21,19 @@ const REPOSITORY = { url: 'https://git.example/owner/name', commit: 'abc' };
 const readManifest = (folder: string) => JSON.parse(text(`${folder}/package.json`)) as Manifest;
 const { version } = readManifest('.');
 const packages = PACKAGES.map((name) => readManifest(`packages/${name}`));
-const internalDependencies = (needed: Record<string, string> = {}) =>
-  Object.entries(needed).filter(([name]) => name.startsWith('@polder/'));
+const internalDependencies = (dependencyVersions: Record<string, string> = {}) =>
+  Object.entries(dependencyVersions).filter(([name]) => name.startsWith('@polder/'));
 const extractLinks = (page: string) =>
   [...withoutBlocks(page).matchAll(/\]\(([^)\s#]+)[^)\s]*\)/g)].map(([, link = '']) => link);
 
 test('all packages, their internal dependencies, the lock file and the changelog have one version', () => {
   const lock = JSON.parse(text('package-lock.json')) as { packages: Record<string, Manifest> };
-  const locked = ['', ...PACKAGES.map((name) => `packages/${name}`)].map((folder) => lock.packages[folder]?.version);
-  const needed = packages.flatMap((each) =>
+  const lockedVersions = ['', ...PACKAGES.map((name) => `packages/${name}`)].map((folder) => lock.packages[folder]?.version);
+  const dependencyVersions = packages.flatMap((each) =>
     internalDependencies({ ...each.dependencies, ...each.devDependencies }).map(([, wanted]) => wanted),
   );
   const newest = /^## (\d.+)$/m.exec(text('CHANGELOG.md'))?.[1];
-  expect([...new Set([...packages.map((each) => each.version), ...locked, ...needed, newest])]).toEqual([version]);
+  expect([...new Set([...packages.map((each) => each.version), ...lockedVersions, ...dependencyVersions, newest])]).toEqual([version]);
 });
 
 test('the deployment examples name the image of this version, and prefer a local copy', () => {
@@ -73,13 +73,13 @@ test('the address of the repository comes only from the environment', () => {
 });
 
 test('relative links are rewritten; anchors, absolute links and code are unchanged', () => {
-  const same = '[c](#top) [d](https://example.org/x) `calls[0](x)`\n```\nlist[1](y)\n```\n';
+  const unchangedText = '[c](#top) [d](https://example.org/x) `calls[0](x)`\n```\nlist[1](y)\n```\n';
   const page = relinked(
     'docs/A.md',
-    `[\`a\`](../src/a.ts#L3) ![b](b.svg) [b](b.svg) ${same}`,
+    `[\`a\`](../src/a.ts#L3) ![b](b.svg) [b](b.svg) ${unchangedText}`,
     (path, isImage) => `/${isImage}/${path}`,
   );
-  expect(page).toBe(`[\`a\`](/false/src/a.ts#L3) ![b](/true/docs/b.svg) [b](/false/docs/b.svg) ${same}`);
+  expect(page).toBe(`[\`a\`](/false/src/a.ts#L3) ![b](/true/docs/b.svg) [b](/false/docs/b.svg) ${unchangedText}`);
 });
 
 test.each(PACKAGES)('the published package %s names its repository, and its README has only absolute links', (name) => {

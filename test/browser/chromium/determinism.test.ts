@@ -28,13 +28,13 @@ function toStrand(after: number, steps: readonly (readonly Step[])[]): Strand {
 async function describeDivergence(page: Page, name: Name, seed: number, inNode: Run, inBrowser: Run): Promise<string> {
   const last = { after: HASH_EVERY * inNode.hashes.length, upTo: Math.max(inNode.events, inBrowser.events) + 1 };
   const { after, upTo } = divergentStretch(inNode.hashes, inBrowser.hashes, HASH_EVERY) ?? last;
-  const question = { name, seed, after, upTo };
+  const query = { name, seed, after, upTo };
   const browserSteps = await page.evaluate(
     (args) => polder.stepsOf(args.name, args.seed, args.after, args.upTo),
-    question,
+    query,
   );
-  const found = firstDivergence(toStrand(after, stepsOf(name, seed, after, upTo)), toStrand(after, browserSteps));
-  return `${name}, seed ${seed}, Node (one) and Chromium (other): ${found?.sentence ?? 'the second time they agree'}`;
+  const divergence = firstDivergence(toStrand(after, stepsOf(name, seed, after, upTo)), toStrand(after, browserSteps));
+  return `${name}, seed ${seed}, Node (one) and Chromium (other): ${divergence?.sentence ?? 'the second time they agree'}`;
 }
 
 describe.skipIf(path === null)('Chromium', () => {

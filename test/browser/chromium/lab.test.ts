@@ -26,9 +26,9 @@ describe.skipIf(lacksChromium)('the lab', () => {
 
   /** Steps through events until a message that matches `name` is in flight. */
   async function stepUntilInFlight(page: Page, name: RegExp): Promise<Locator> {
-    const found = page.getByRole('button', { name }).first();
-    while ((await found.count()) === 0) await page.keyboard.press('ArrowRight');
-    return found;
+    const message = page.getByRole('button', { name }).first();
+    while ((await message.count()) === 0) await page.keyboard.press('ArrowRight');
+    return message;
   }
 
   test('loads at most 175 kB, compressed, for its first run', async () => {

@@ -81,8 +81,8 @@ describe.skipIf(path === null)('a real cluster in the lab', () => {
       for (const size of SIZES) {
         await page.setViewportSize(size);
         const { violations } = await page.evaluate(() => (globalThis as unknown as { axe: typeof axe }).axe.run());
-        const found = violations.flatMap(({ id, nodes }) => nodes.map(({ html }) => `${id}: ${html}`));
-        expect(found, `${colorScheme}, ${size.width} pixels wide`).toEqual([]);
+        const problems = violations.flatMap(({ id, nodes }) => nodes.map(({ html }) => `${id}: ${html}`));
+        expect(problems, `${colorScheme}, ${size.width} pixels wide`).toEqual([]);
         expect(await page.evaluate<number>('document.documentElement.scrollWidth')).toBeLessThanOrEqual(size.width);
       }
     }

@@ -1,4 +1,6 @@
-/** Simulations that run in both Node and Chromium, from the same sources, so that only the engine differs. */
+/**
+ * Simulations that run in both Node and Chromium, from the same sources, so that only the JavaScript engine differs.
+ */
 import { generalRaft, type ProtocolTypes, type RunReport, type Scenario, type Step } from '@polder/core/simulation';
 import { twoPhaseCommit } from '../../../examples/simulation/two-phase-commit.ts';
 
