@@ -54,7 +54,7 @@ test.skipIf(executablePath === null)(
     const origin = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
     const self = { name: 'a', members: [{ name: 'a', id: 1, clientPort: 0 }] };
     const members = [await startMember({ ...self, cors: [origin] }), await startMember(self)] as const;
-    const [corsUrl = '', refusing = ''] = members.map((member) => member.clientUrl ?? '');
+    const [corsUrl = '', noCorsUrl = ''] = members.map((member) => member.clientUrl ?? '');
     const browser = await chromium.launch({
       executablePath: executablePath ?? '',
       args: ['--no-sandbox'],
@@ -64,7 +64,7 @@ test.skipIf(executablePath === null)(
       await enableUsers(corsUrl);
       const tab = await browser.newPage();
       await tab.goto(url, { timeout: LAUNCH_MS });
-      const report = await tab.evaluate(useStore, [corsUrl, refusing, ROOT] as const);
+      const report = await tab.evaluate(useStore, [corsUrl, noCorsUrl, ROOT] as const);
       expect(report).toEqual({
         counted: 1,
         seen: 'größer',

@@ -12,8 +12,8 @@ import { checkPermission, storeError } from './errors.ts';
 import type { HeaderFields } from './response-bytes.ts';
 
 /**
- * Creates a unary method that translates store errors into etcd errors. `listField` names a repeated field of the response
- * that may be long; it must be the last field.
+ * Creates a unary method that translates store errors into etcd errors. `listField` names a repeated field of the
+ * response that may be long; it must be the last field.
  */
 export function unary<Request, Response>(
   path: string,
