@@ -89,8 +89,8 @@ describe('a long range', () => {
     ['nothing is kept, so it is read again', 0, {}],
     ['a part of it is kept', 40_000, { keysOnly: true }],
     ['it is sorted', 0, { sortTarget: 'value', sortOrder: 'descend' }],
-  ] as const)('has the same bytes as a short one would, if %s', async (_, maxBufferedBytes, more) => {
-    const request = { ...READ, ...more };
+  ] as const)('has the same bytes as a short one would, if %s', async (_, maxBufferedBytes, overrides) => {
+    const request = { ...READ, ...overrides };
     const response = await LongRangeResponse.of(openLongRange(request), HEADER, NEVER_ABORTED, maxBufferedBytes);
     await store.propose({ type: 'deleteRange', ...ALL });
     const bytes = await readAll(response);
