@@ -3,8 +3,8 @@ import { type Measure, type Measured, measureAlternating, summarize, warmUpByCou
 import { OPERATIONS, type Operation, SUBJECTS, type Subject } from './orders.ts';
 import { SubjectProcess } from './subject.ts';
 
-const FULL = { callers: [1, 16, 64], rounds: 3, sliceMs: 500 } as const;
-const QUICK = { callers: [1, 64], rounds: 3, sliceMs: 300 } as const;
+const FULL_PLAN = { callers: [1, 16, 64], rounds: 3, sliceMs: 500 } as const;
+const QUICK_PLAN = { callers: [1, 64], rounds: 3, sliceMs: 300 } as const;
 const WARM_UP_CALLERS = 64;
 const WARM_UP_CALLS = 4_000;
 
@@ -20,7 +20,7 @@ export async function benchCalls(
   progress: (line: string) => void,
   quick: boolean,
 ): Promise<CallsRow[]> {
-  const plan = quick ? QUICK : FULL;
+  const plan = quick ? QUICK_PLAN : FULL_PLAN;
   const subjects = await Promise.all(SUBJECTS.map((subject) => SubjectProcess.start(subject, endpoint)));
   const createMeasures = (operation: Operation, callers: number): Measure[] =>
     subjects.map((subject) => (durationMs) => subject.order('load', { operation, callers, durationMs }));
@@ -34,7 +34,7 @@ export async function benchCalls(
     for (const callers of plan.callers) {
       progress(`client: ${operation}, callers: ${callers}`);
       const slices = await measureAlternating(createMeasures(operation, callers), plan);
-      const measured = SUBJECTS.map((subject, at) => ({ subject, ...summarize(slices[at] ?? []) }));
+      const measured = SUBJECTS.map((subject, index) => ({ subject, ...summarize(slices[index] ?? []) }));
       rows.push({ operation, callers, measured });
     }
   }

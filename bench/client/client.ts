@@ -29,12 +29,12 @@ export async function benchClient(
 ): Promise<ClientReport> {
   const startMs = performance.now();
   const rows: readonly string[] = selectNames(ROWS, options.rows, '--row');
-  const onEtcd = rows.some((row) => row !== 'queue')
+  const etcdResults = rows.some((row) => row !== 'queue')
     ? await benchOnEtcd(rows, progress, quick)
     : { etcdVersion: null, calls: [], locks: [], watches: [] };
   const queues = rows.includes('queue') ? await benchQueues(progress, quick, options) : null;
   const seconds = (performance.now() - startMs) / 1_000;
-  return { ...onEtcd, queues, load: describeMachine().load, seconds };
+  return { ...etcdResults, queues, load: describeMachine().load, seconds };
 }
 
 async function benchOnEtcd(

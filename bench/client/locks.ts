@@ -33,19 +33,19 @@ export async function benchLocks(
   quick: boolean,
 ): Promise<LocksRow[]> {
   const store = await connect([endpoint], { timeout: '30s' });
-  const [one, other] = [await SubjectProcess.start('polder', endpoint), await SubjectProcess.start('polder', endpoint)];
-  const polderContender = (round: number): Contender => {
-    const client = round % 2 === 0 ? one : other;
+  const [firstClient, secondClient] = [await SubjectProcess.start('polder', endpoint), await SubjectProcess.start('polder', endpoint)];
+  const startPolderContender = (round: number): Contender => {
+    const client = round % 2 === 0 ? firstClient : secondClient;
     return { holds: client.order('lock', 'locks/polder'), release: () => void client.order('release', null) };
   };
   const rounds = quick ? QUICK_ROUNDS : ROUNDS;
   progress('client: locks');
-  const rows = [toRow('polder', await measureHandOvers(store, 'locks/polder', rounds, polderContender))];
+  const rows = [toRow('polder', await measureHandOvers(store, 'locks/polder', rounds, startPolderContender))];
   if (spawnSync('etcdctl', ['version']).status === 0) {
-    const etcdctlContender = (): Contender => startEtcdctlLock(endpoint, 'locks/etcdctl');
-    rows.push(toRow('etcdctl lock', await measureHandOvers(store, 'locks/etcdctl', rounds, etcdctlContender)));
+    const startEtcdctlContender = (): Contender => startEtcdctlLock(endpoint, 'locks/etcdctl');
+    rows.push(toRow('etcdctl lock', await measureHandOvers(store, 'locks/etcdctl', rounds, startEtcdctlContender)));
   } else progress('client: etcdctl is not on PATH, so nothing is compared with its locks (Debian: etcd-client)');
-  await Promise.all([one.stop(), other.stop(), store.close()]);
+  await Promise.all([firstClient.stop(), secondClient.stop(), store.close()]);
   return rows;
 }
 
@@ -53,13 +53,13 @@ async function measureHandOvers(
   store: RemoteStore,
   name: string,
   rounds: number,
-  contend: (round: number) => Contender,
+  startContender: (round: number) => Contender,
 ): Promise<number[]> {
   const durationsMs: number[] = [];
-  let holder = contend(0);
+  let holder = startContender(0);
   await holder.holds;
   for (let round = 1; round <= rounds; round++) {
-    const next = contend(round);
+    const next = startContender(round);
     await waitUntilQueued(store, name);
     const startMs = performance.now();
     holder.release();
@@ -85,9 +85,9 @@ async function waitUntilQueued(store: RemoteStore, name: string): Promise<void> 
 function startEtcdctlLock(endpoint: string, name: string): Contender {
   const [command, args] = tiedToParent('etcdctl', ['--endpoints', endpoint, 'lock', name]);
   const child: ChildProcess = spawn(command, args, { stdio: ['ignore', 'pipe', 'inherit'] });
-  const started = { stop: async () => started.kill(), kill: () => void child.kill('SIGKILL') };
-  track(started);
-  child.once('exit', () => untrack(started));
+  const handle = { stop: async () => handle.kill(), kill: () => void child.kill('SIGKILL') };
+  track(handle);
+  child.once('exit', () => untrack(handle));
   return {
     holds: once(child.stdout as NonNullable<ChildProcess['stdout']>, 'data'),
     release: () => void child.kill('SIGINT'),

@@ -1,4 +1,7 @@
-/** The commands that the benchmark sends to a client process. Each command gets exactly one response. */
+/**
+ * The commands that the benchmark sends to a client process. Each command gets exactly one response. In the command
+ * maps, `given` is the type of the request and `answer` the type of the response.
+ */
 import type { Slice } from '../kv/load.ts';
 
 export const SUBJECTS = ['polder', 'polder, batch', 'etcd3', 'grpc-js'] as const;
@@ -10,7 +13,9 @@ export const VALUE_BYTES = 256;
 export const KEYS = 1_000;
 
 export interface Commands {
-  /** Runs `callers` concurrent closed-loop callers. */
+  /**
+   * Generates load: each of `callers` concurrent callers sends its next request as soon as the previous one completes.
+   */
   readonly load: {
     readonly given: { readonly operation: Operation; readonly callers: number; readonly durationMs: number };
     readonly answer: Slice;
@@ -24,8 +29,8 @@ export interface Commands {
 
 export type QueueSubject = 'polder' | 'bullmq';
 
-/** A batch of jobs for one queue. `atOnce` is the concurrency. */
-export interface Jobs {
+/** A batch of jobs for one queue, and how many of them are added or processed concurrently. */
+export interface JobBatch {
   readonly queue: string;
   readonly jobs: number;
   readonly atOnce: number;
@@ -61,11 +66,11 @@ export interface Usage {
 
 export interface QueueCommands {
   /** Adds jobs with concurrent callers, each of which adds one job at a time. */
-  readonly add: { readonly given: Jobs; readonly answer: Timing };
+  readonly add: { readonly given: JobBatch; readonly answer: Timing };
   /** Adds jobs with the library's fastest bulk method. */
-  readonly fill: { readonly given: Jobs; readonly answer: Timing };
+  readonly fill: { readonly given: JobBatch; readonly answer: Timing };
   /** Starts a worker. Responds when the store has recorded the completion of the given number of jobs. */
-  readonly work: { readonly given: Jobs; readonly answer: Timing };
+  readonly work: { readonly given: JobBatch; readonly answer: Timing };
   /** Adds the backlog, and connects its workers without starting them. */
   readonly prepare: { readonly given: Backlog; readonly answer: true };
   /** Runs the prepared workers until the store has recorded the completion of all jobs. */
@@ -90,12 +95,12 @@ export type ResponseOf<Command> = Command extends { readonly answer: infer Value
 
 /** Executes the benchmark's commands in a client's process, which exits with the benchmark. */
 export function serveCommands<CommandMap>(
-  handlers: { [Type in keyof CommandMap]: (given: RequestOf<CommandMap[Type]>) => Promise<ResponseOf<CommandMap[Type]>> },
+  handlers: { [Type in keyof CommandMap]: (request: RequestOf<CommandMap[Type]>) => Promise<ResponseOf<CommandMap[Type]>> },
 ): void {
   process.on('disconnect', () => process.exit());
-  process.on('message', ([type, given]: [keyof CommandMap, never]) => {
+  process.on('message', ([type, request]: [keyof CommandMap, never]) => {
     // A failed command ends this process, and with it the benchmark.
-    void handlers[type](given).then((answer) => process.send?.(answer));
+    void handlers[type](request).then((response) => process.send?.(response));
   });
   process.send?.('ready');
 }

@@ -4,7 +4,7 @@ import { formatCompact, formatInteger, markdownTable } from '../markdown.ts';
 import type { BenchOptions } from '../options.ts';
 import { SubjectProcess } from './subject.ts';
 
-const COUNTS = [100, 200, 1_000];
+const QUEUE_COUNTS = [100, 200, 1_000];
 /** A multiple of the workers' lease renewal interval. */
 const IDLE_MS = 10_000;
 
@@ -29,7 +29,7 @@ export async function benchQueueCount(
   { sizes }: Pick<BenchOptions, 'sizes'>,
 ): Promise<QueueCountRow[]> {
   const rows: QueueCountRow[] = [];
-  for (const queues of sizes.length === 0 ? COUNTS : sizes) {
+  for (const queues of sizes.length === 0 ? QUEUE_COUNTS : sizes) {
     progress(`queue-count: ${formatInteger(queues)} queues`);
     const cluster = await Cluster.start({ name: 'polder', members: 1 });
     const client = await SubjectProcess.startQueue('polder', cluster.addresses.join());
@@ -71,7 +71,7 @@ export function formatQueueCountTable(rows: readonly QueueCountRow[]): string {
       formatInteger(row.queues),
       ...[row.startSeconds, row.clientCpuMs / 1_000, row.memberCpuMs / 1_000].map(formatCompact),
       ...[row.residentBytes, row.retainedBytes].map((bytes) => formatCompact(bytes / 1e6)),
-      ...[row.idleClientShare, row.idleMemberShare].map((share) => formatCompact(share * 100)),
+      ...[row.idleClientShare, row.idleMemberShare].map((fraction) => formatCompact(fraction * 100)),
     ]),
   );
 }

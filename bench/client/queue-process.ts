@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { connect } from '@polder/client';
 import {
   type Backlog,
-  type Jobs,
+  type JobBatch,
   type QueueCommands,
   type QueueSubject,
   serveCommands,
@@ -30,7 +30,7 @@ interface Library {
   add(queue: string): Promise<unknown>;
   addMany(queue: string, count: number): Promise<unknown>;
   /** Resolves when the store has recorded all completions, with a function that stops the worker. */
-  work(jobs: Jobs): Promise<() => Promise<unknown>>;
+  work(jobs: JobBatch): Promise<() => Promise<unknown>>;
   addBacklog(backlog: Backlog): Promise<unknown>;
   connectWorkers(backlog: Backlog): Promise<WorkerPool>;
   storedBytes(): Promise<number | null>;
@@ -46,18 +46,18 @@ async function connectPolderWorkers(endpoints: string, backlog: Backlog): Promis
   const stores = await Promise.all(Array.from({ length: workers }, open));
   return {
     async drain() {
-      const stops = stores.map(() => new AbortController());
+      const stopControllers = stores.map(() => new AbortController());
       const stopAll = (): void => {
-        for (const stop of stops) stop.abort();
+        for (const stop of stopControllers) stop.abort();
       };
       const timer = setTimeout(stopAll, limitMs);
       let done = 0;
-      const perform = async (): Promise<void> => {
+      const handleJob = async (): Promise<void> => {
         await runJob(backlog);
         if (++done === jobs) stopAll();
       };
       await Promise.all(
-        stores.map((store, at) => store.queue(queue).work(perform, { concurrency, signal: stops[at]?.signal })),
+        stores.map((store, index) => store.queue(queue).work(handleJob, { concurrency, signal: stopControllers[index]?.signal })),
       );
       clearTimeout(timer);
       return done;
@@ -90,7 +90,7 @@ async function connectBullmqWorkers(connection: { host: string; port: number }, 
   };
 }
 
-async function polder(endpoints: string): Promise<Library> {
+async function openPolder(endpoints: string): Promise<Library> {
   const store = await connect(endpoints.split(','), { timeout: '30s' });
   const add = (queue: string): Promise<unknown> => store.queue(queue).add(VALUE);
   return {
@@ -99,18 +99,18 @@ async function polder(endpoints: string): Promise<Library> {
     work: async ({ queue, jobs, atOnce }) => {
       const stop = new AbortController();
       let done = 0;
-      const perform = async (): Promise<void> => {
+      const handleJob = async (): Promise<void> => {
         if (++done === jobs) stop.abort();
       };
       // Completions are only known to be stored when `work` resolves, so the time includes the shutdown.
-      await store.queue(queue).work(perform, { concurrency: atOnce, signal: stop.signal });
+      await store.queue(queue).work(handleJob, { concurrency: atOnce, signal: stop.signal });
       return async () => undefined;
     },
     addBacklog: ({ queue, jobs, groups }) => {
-      const groupKey = (at: number): string | undefined => (groups === 0 ? undefined : `key-${at % groups}`);
+      const groupKey = (index: number): string | undefined => (groups === 0 ? undefined : `key-${index % groups}`);
       return store
         .queue(queue)
-        .addAll(Array.from({ length: jobs }, (_, at) => ({ value: LARGE_VALUE, key: groupKey(at) })));
+        .addAll(Array.from({ length: jobs }, (_, index) => ({ value: LARGE_VALUE, key: groupKey(index) })));
     },
     connectWorkers: (backlog) => connectPolderWorkers(endpoints, backlog),
     storedBytes: async () =>
@@ -118,7 +118,7 @@ async function polder(endpoints: string): Promise<Library> {
   };
 }
 
-async function bullmq(endpoint: string): Promise<Library> {
+async function openBullmq(endpoint: string): Promise<Library> {
   const { Queue, Worker } = await import('bullmq');
   const { hostname: host, port } = new URL(`redis://${endpoint}`);
   const connection = { host, port: Number(port) };
@@ -143,8 +143,8 @@ async function bullmq(endpoint: string): Promise<Library> {
         });
       }),
     addBacklog: async ({ queue, jobs }) => {
-      for (let left = jobs; left > 0; left -= BULK_JOBS) {
-        const length = Math.min(left, BULK_JOBS);
+      for (let remaining = jobs; remaining > 0; remaining -= BULK_JOBS) {
+        const length = Math.min(remaining, BULK_JOBS);
         await getQueue(queue).addBulk(Array.from({ length }, () => ({ name: 'job', data: LARGE_VALUE })));
       }
     },
@@ -154,15 +154,15 @@ async function bullmq(endpoint: string): Promise<Library> {
 }
 
 async function measure<Result>(run: () => Promise<Result>): Promise<[Timing, Result]> {
-  const cpu = process.cpuUsage();
+  const cpuAtStart = process.cpuUsage();
   const startMs = performance.now();
   const result = await run();
-  const { user, system } = process.cpuUsage(cpu);
+  const { user, system } = process.cpuUsage(cpuAtStart);
   return [{ seconds: (performance.now() - startMs) / 1_000, cpuMs: (user + system) / 1_000 }, result];
 }
 
 const [subject, endpoints = ''] = process.argv.slice(2);
-const library = await { polder, bullmq }[subject as QueueSubject](endpoints);
+const library = await { polder: openPolder, bullmq: openBullmq }[subject as QueueSubject](endpoints);
 
 /** The sockets that were opened since the prepared workers began to connect; null before that. */
 let sockets: Socket[] | null = null;
@@ -171,16 +171,16 @@ let pool: WorkerPool;
 
 serveCommands<QueueCommands>({
   add: async ({ queue, jobs, atOnce }) => {
-    let left = jobs;
-    const caller = async (): Promise<void> => {
-      while (left-- > 0) await library.add(queue);
+    let remaining = jobs;
+    const runCaller = async (): Promise<void> => {
+      while (remaining-- > 0) await library.add(queue);
     };
-    const [timing] = await measure(() => Promise.all(Array.from({ length: atOnce }, caller)));
+    const [timing] = await measure(() => Promise.all(Array.from({ length: atOnce }, runCaller)));
     return timing;
   },
   fill: async ({ queue, jobs, atOnce }) => {
     const [timing] = await measure(async () => {
-      for (let left = jobs; left > 0; left -= atOnce) await library.addMany(queue, Math.min(left, atOnce));
+      for (let remaining = jobs; remaining > 0; remaining -= atOnce) await library.addMany(queue, Math.min(remaining, atOnce));
     });
     return timing;
   },

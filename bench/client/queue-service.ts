@@ -8,7 +8,7 @@ import type { Usage } from './orders.ts';
 const ADD_EVERY_MS = 100;
 const WORKERS = 4;
 const CONCURRENCY = 4;
-const TEXT = 'v'.repeat(970);
+const PAYLOAD = 'v'.repeat(970);
 
 let jobsAdded = 0;
 let jobsDone = 0;
@@ -16,13 +16,13 @@ let jobsDone = 0;
 /** Starts a worker on each of `count` new queues, over one connection. Resolves when each has done a job. */
 export async function startQueues(endpoints: readonly string[], count: number): Promise<void> {
   const store = await connect(endpoints, { timeout: '30s' });
-  const start = (at: number): Promise<void> =>
+  const startQueue = (index: number): Promise<void> =>
     new Promise((resolve, reject) => {
-      const queue = store.queue(`tenant-${at}`);
+      const queue = store.queue(`tenant-${index}`);
       queue.work(() => resolve()).catch(reject);
-      queue.add(at).catch(reject);
+      queue.add(index).catch(reject);
     });
-  await Promise.all(Array.from({ length: count }, (_, at) => start(at)));
+  await Promise.all(Array.from({ length: count }, (_, index) => startQueue(index)));
 }
 
 /**
@@ -32,22 +32,22 @@ export async function startQueues(endpoints: readonly string[], count: number): 
  */
 export async function startFlow(endpoints: readonly string[], jobsPerSecond: number): Promise<void> {
   type Value = { readonly number: number; readonly text: string };
-  const perform = async ({ value, attempt }: Job<Value>): Promise<void> => {
+  const handleJob = async ({ value, attempt }: Job<Value>): Promise<void> => {
     await sleep(10);
     if (value.number % 100 === 1 && attempt === 1) throw new Error('The first attempt fails on purpose.');
     jobsDone++;
   };
   for (let worker = 0; worker < WORKERS; worker++) {
     const store = await connect(endpoints, { timeout: '30s' });
-    void store.queue<Value>('flow').work(perform, { concurrency: CONCURRENCY });
+    void store.queue<Value>('flow').work(handleJob, { concurrency: CONCURRENCY });
   }
   const queue = (await connect(endpoints)).queue<Value>('flow');
   const produce = async (): Promise<never> => {
     const startMs = performance.now();
     for (; ; await sleep(ADD_EVERY_MS)) {
       const length = Math.floor(((performance.now() - startMs) * jobsPerSecond) / 1_000) - jobsAdded;
-      const jobs = Array.from({ length }, (_, at) => jobsAdded + at).map((number) => ({
-        value: { number, text: TEXT },
+      const jobs = Array.from({ length }, (_, index) => jobsAdded + index).map((number) => ({
+        value: { number, text: PAYLOAD },
         key: number % 4 === 0 ? `order-${Math.floor(number / 20)}` : undefined,
         after: number % 10 === 5 ? 2_000 : 0,
       }));

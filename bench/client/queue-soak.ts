@@ -17,7 +17,7 @@ const RETENTION = '30s';
 const MINUTES = 15;
 const QUICK_MINUTES = 2;
 const PERIODS = 5;
-const SAMPLE_MS = 5_000;
+const SAMPLE_INTERVAL_MS = 5_000;
 
 interface Sample extends Usage {
   /** Data and history, as the quota counts them. */
@@ -49,7 +49,7 @@ export async function benchQueueSoak(
   for (let period = 1; period <= PERIODS; period++) {
     const samples: Sample[] = [];
     do {
-      await sleep(SAMPLE_MS);
+      await sleep(SAMPLE_INTERVAL_MS);
       samples.push({
         ...(await client.order('usage', null)),
         storedBytes: (await client.order('storedBytes', null)) ?? 0,
@@ -89,14 +89,14 @@ export function formatQueueSoakTable({ load, periods }: SoakReport): string {
     'workers: memory, MB',
     'heap, MB',
   ];
-  const rows = periods.map((each) => [
-    formatCompact(each.endMinutes),
-    formatInteger(each.jobsDone),
-    formatInteger(each.backlog),
-    ...[each.storedBytes, each.diskBytes, each.memberResidentBytes, each.residentBytes].map((bytes) =>
+  const rows = periods.map((peaks) => [
+    formatCompact(peaks.endMinutes),
+    formatInteger(peaks.jobsDone),
+    formatInteger(peaks.backlog),
+    ...[peaks.storedBytes, peaks.diskBytes, peaks.memberResidentBytes, peaks.residentBytes].map((bytes) =>
       formatInteger(bytes / 1e6),
     ),
-    (each.retainedBytes / 1e6).toFixed(1),
+    (peaks.retainedBytes / 1e6).toFixed(1),
   ]);
   const note = `${JOBS_PER_SECOND} jobs of 1 kB a second, retention ${RETENTION}; peaks of each period; load ${load.toFixed(1)}`;
   return `${markdownTable(head, rows)}\n\n${note}`;

@@ -2,14 +2,14 @@
 import { median } from '../kv/kv.ts';
 import type { BenchOptions } from '../options.ts';
 import { type QueueUnderTest, startComparedQueues, stopComparedQueues } from './contenders.ts';
-import type { Jobs, QueueSubject } from './orders.ts';
+import type { JobBatch, QueueSubject } from './orders.ts';
 import { redisVersion } from './redis.ts';
 import { benchWorkers, selectShapes, type WorkersRow } from './workers.ts';
 
-const FULL = { rounds: 3, share: 1, backlog: 1_000_000 } as const;
-const QUICK = { rounds: 1, share: 0.2, backlog: 50_000 } as const;
+const FULL_PLAN = { rounds: 3, jobCountScale: 1, backlog: 1_000_000 } as const;
+const QUICK_PLAN = { rounds: 1, jobCountScale: 0.2, backlog: 50_000 } as const;
 /** Jobs per round by concurrency, chosen so that a round takes a few seconds. */
-const JOBS = new Map([
+const JOBS_BY_CONCURRENCY = new Map([
   [1, 2_000],
   [16, 10_000],
   [64, 20_000],
@@ -73,22 +73,22 @@ async function benchOneWorker(
   progress: (line: string) => void,
   quick: boolean,
 ): Promise<Pick<QueuesReport, 'rows' | 'backlog'>> {
-  const plan = quick ? QUICK : FULL;
+  const plan = quick ? QUICK_PLAN : FULL_PLAN;
   const measureRow = async (queue: string, atOnce: number, waiting: number, rounds: number): Promise<QueueRow> => {
-    const jobs = { queue, atOnce, jobs: (JOBS.get(atOnce) ?? 0) * plan.share };
+    const jobs = { queue, atOnce, jobs: (JOBS_BY_CONCURRENCY.get(atOnce) ?? 0) * plan.jobCountScale };
     return { atOnce, waiting, measured: await measureAlternating(contenders, jobs, rounds) };
   };
   progress('client: queue, warming up');
   await measureRow('warm', MAX_CONCURRENCY, 0, 1);
   const rows: QueueRow[] = [];
-  for (const atOnce of JOBS.keys()) {
+  for (const atOnce of JOBS_BY_CONCURRENCY.keys()) {
     progress(`client: queue, jobs at once: ${atOnce}`);
     rows.push(await measureRow(`at-once-${atOnce}`, atOnce, 0, plan.rounds));
   }
   const backlog: BacklogRow[] = [];
   for (const contender of contenders) {
     progress(`client: queue, ${contender.subject} adds ${plan.backlog} jobs`);
-    backlog.push(await fill(contender, { queue: 'long', jobs: plan.backlog, atOnce: FILL_CONCURRENCY }));
+    backlog.push(await fillBacklog(contender, { queue: 'long', jobs: plan.backlog, atOnce: FILL_CONCURRENCY }));
   }
   rows.push(await measureRow('long', MAX_CONCURRENCY, plan.backlog, plan.rounds));
   return { rows, backlog };
@@ -97,12 +97,12 @@ async function benchOneWorker(
 /** Returns the medians of each contender. */
 async function measureAlternating(
   contenders: readonly QueueUnderTest[],
-  jobs: Jobs,
+  jobs: JobBatch,
   rounds: number,
 ): Promise<QueueFigures[]> {
   const results = contenders.map((): QueueFigures[] => []);
   for (let round = 0; round < rounds; round++) {
-    for (const [at, contender] of contenders.entries()) results[at]?.push(await measureRound(contender, jobs));
+    for (const [index, contender] of contenders.entries()) results[index]?.push(await measureRound(contender, jobs));
   }
   return results.map((figures) => ({
     addedPerSecond: median(figures.map(({ addedPerSecond }) => addedPerSecond)),
@@ -111,7 +111,7 @@ async function measureAlternating(
   }));
 }
 
-async function measureRound({ client, servers }: QueueUnderTest, jobs: Jobs): Promise<QueueFigures> {
+async function measureRound({ client, servers }: QueueUnderTest, jobs: JobBatch): Promise<QueueFigures> {
   const beforeMs = servers.cpuMs();
   const added = await client.order('add', jobs);
   const done = await client.order('work', jobs);
@@ -123,7 +123,7 @@ async function measureRound({ client, servers }: QueueUnderTest, jobs: Jobs): Pr
   };
 }
 
-async function fill({ subject, client, servers }: QueueUnderTest, jobs: Jobs): Promise<BacklogRow> {
+async function fillBacklog({ subject, client, servers }: QueueUnderTest, jobs: JobBatch): Promise<BacklogRow> {
   const { seconds } = await client.order('fill', jobs);
   const resident = servers.residentBytes();
   const diskMb = servers.diskBytes() / resident.length / 1e6;

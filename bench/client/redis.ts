@@ -8,14 +8,14 @@ import { readCpuMs, readDiskBytes, readResidentBytes } from '../kv/cluster.ts';
 import { HOST } from '../kv/ports.ts';
 import { track, untrack } from '../kv/running.ts';
 
-const REDIS = 'redis-server';
-const START_MS = 30_000;
+const REDIS_COMMAND = 'redis-server';
+const START_TIMEOUT_MS = 30_000;
 /** Snapshots are disabled, because the append-only file records every write. BullMQ requires `noeviction`. */
 const SETTINGS = { appendonly: 'yes', appendfsync: 'always', save: '', 'maxmemory-policy': 'noeviction' };
 
 /** Returns null when there is no Redis on PATH. */
 export function redisVersion(): string | null {
-  const { status, stdout } = spawnSync(REDIS, ['--version'], { encoding: 'utf8' });
+  const { status, stdout } = spawnSync(REDIS_COMMAND, ['--version'], { encoding: 'utf8' });
   return status === 0 ? (/ v=(\S+)/.exec(stdout)?.[1] ?? 'unknown') : null;
 }
 
@@ -28,7 +28,7 @@ export class Redis {
     this.endpoint = `${HOST}:${port}`;
     const settings = Object.entries({ ...SETTINGS, bind: HOST, port: String(port), dir: this.#directory });
     const flags = settings.flatMap(([name, value]) => [`--${name}`, value]);
-    this.#child = spawn(...tiedToParent(REDIS, flags), { stdio: ['ignore', 'pipe', 'inherit'] });
+    this.#child = spawn(...tiedToParent(REDIS_COMMAND, flags), { stdio: ['ignore', 'pipe', 'inherit'] });
     track(this);
   }
 
@@ -37,7 +37,7 @@ export class Redis {
     await new Promise<void>((resolve, reject) => {
       let output = '';
       const fail = (): void => reject(new Error(`Redis does not serve\n${output}`));
-      setTimeout(fail, START_MS).unref();
+      setTimeout(fail, START_TIMEOUT_MS).unref();
       redis.#child.once('exit', fail).stdout?.on('data', (chunk: Buffer) => {
         output = (output + chunk.toString()).slice(-2_000);
         if (output.includes('Ready to accept connections')) resolve();

@@ -72,7 +72,7 @@ function buildQueueTables({ subjects, workers, rows, backlog }: QueuesReport): T
 function formatWorkersRow({ workers, concurrency, groups, jobMs, target, measured, ratios }: WorkersRow): string[] {
   const [ours, theirs] = measured;
   if (ours === undefined) return [];
-  const kilobytes = (bytes: number | null): string => (bytes === null ? '' : (bytes / 1_000).toFixed(2));
+  const formatKilobytes = (bytes: number | null): string => (bytes === null ? '' : (bytes / 1_000).toFixed(2));
   const range = ratios.length > 1 ? ` (${Math.min(...ratios).toFixed(2)} to ${Math.max(...ratios).toFixed(2)})` : '';
   return [
     `${workers} × ${concurrency}${groups === 0 ? '' : `, ${groups} keys`}`,
@@ -83,8 +83,8 @@ function formatWorkersRow({ workers, concurrency, groups, jobMs, target, measure
     String(target),
     formatInteger(ours.clientCpuUs),
     formatInteger(ours.serverCpuUs),
-    kilobytes(ours.bytesRead),
-    kilobytes(ours.historyBytes),
+    formatKilobytes(ours.bytesRead),
+    formatKilobytes(ours.historyBytes),
   ];
 }
 
@@ -98,8 +98,8 @@ function formatCallsRow({ operation, callers, measured }: CallsRow): string[] {
 }
 
 function formatWatchesRow({ subject, keys, watchedMs, residentMb, heardMs }: WatchesRow): string[] {
-  const ms = (value: number | null): string => (value === null ? 'failed' : formatInteger(value));
-  return [formatInteger(keys), subject, ms(watchedMs), formatInteger(residentMb), ms(heardMs)];
+  const formatMs = (value: number | null): string => (value === null ? 'failed' : formatInteger(value));
+  return [formatInteger(keys), subject, formatMs(watchedMs), formatInteger(residentMb), formatMs(heardMs)];
 }
 
 function formatLocksRow({ subject, medianMs, mostMs }: LocksRow): string[] {
@@ -133,6 +133,6 @@ function formatQueueNotes({ redisVersion }: QueuesReport): string[] {
 }
 
 function alignColumns(table: Table): string {
-  const widths = (table[0] ?? []).map((_, at) => Math.max(...table.map((row) => row[at]?.length ?? 0)));
-  return table.map((row) => row.map((cell, at) => cell.padStart(widths[at] ?? 0)).join('  ')).join('\n');
+  const widths = (table[0] ?? []).map((_, column) => Math.max(...table.map((row) => row[column]?.length ?? 0)));
+  return table.map((row) => row.map((cell, column) => cell.padStart(widths[column] ?? 0)).join('  ')).join('\n');
 }

@@ -4,31 +4,31 @@
  */
 import type { Slice } from '../kv/load.ts';
 import { type Commands, KEYS, type Subject, serveCommands, VALUE_BYTES } from './orders.ts';
-import { open } from './subjects.ts';
+import { openClient } from './subjects.ts';
 
 const [subject, endpoint = ''] = process.argv.slice(2);
-const client = await open(subject as Subject, endpoint);
+const client = await openClient(subject as Subject, endpoint);
 const value = Buffer.alloc(VALUE_BYTES, 'v');
 let release: (() => Promise<unknown>) | undefined;
 
 serveCommands<Commands>({
   load: async ({ operation, callers, durationMs }): Promise<Slice> => {
     const latenciesMs: number[] = [];
-    let next = 0;
-    const cpu = process.cpuUsage();
+    let nextKeyIndex = 0;
+    const cpuAtStart = process.cpuUsage();
     const startMs = performance.now();
-    const caller = async (): Promise<void> => {
+    const runCaller = async (): Promise<void> => {
       for (let nowMs = performance.now(); nowMs < startMs + durationMs; ) {
-        const key = `calls/${next++ % KEYS}`;
+        const key = `calls/${nextKeyIndex++ % KEYS}`;
         await (operation === 'get' ? client.get(key) : client.put(key, value));
         const finishedMs = performance.now();
         latenciesMs.push(finishedMs - nowMs);
         nowMs = finishedMs;
       }
     };
-    await Promise.all(Array.from({ length: callers }, caller));
+    await Promise.all(Array.from({ length: callers }, runCaller));
     const seconds = (performance.now() - startMs) / 1_000;
-    const { user, system } = process.cpuUsage(cpu);
+    const { user, system } = process.cpuUsage(cpuAtStart);
     return {
       seconds,
       latenciesMs: Float64Array.from(latenciesMs),
@@ -38,10 +38,10 @@ serveCommands<Commands>({
   },
   watch: ({ prefix, keys }) =>
     new Promise((resolve, reject) => {
-      const waiting = new Set(Array.from({ length: keys }, (_, i) => `${prefix}${i}`));
-      for (const key of [...waiting]) {
+      const pendingKeys = new Set(Array.from({ length: keys }, (_, i) => `${prefix}${i}`));
+      for (const key of [...pendingKeys]) {
         const onEvent = (): void => {
-          if (waiting.delete(key) && waiting.size === 0) resolve(true);
+          if (pendingKeys.delete(key) && pendingKeys.size === 0) resolve(true);
         };
         client.watch?.(key, onEvent).catch(reject);
       }

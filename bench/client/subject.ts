@@ -9,36 +9,36 @@ import type { ResponseOf, Commands, RequestOf, QueueCommands, QueueSubject, Subj
 /** A handle to a client that runs in a child process. */
 export class SubjectProcess<CommandMap = Commands> {
   readonly #child: ChildProcess;
-  readonly #failed: Promise<never>;
+  readonly #exitRejection: Promise<never>;
 
   private constructor(program: string, subject: string, endpoint: string) {
     const file = fileURLToPath(new URL(program, import.meta.url));
     const [command, args] = tiedToParent(process.execPath, [file, subject, endpoint]);
     this.#child = spawn(command, args, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'], serialization: 'advanced' });
-    this.#failed = once(this.#child, 'exit').then(() => {
+    this.#exitRejection = once(this.#child, 'exit').then(() => {
       throw new Error(`the process of the client "${subject}" has ended`);
     });
-    this.#failed.catch(() => undefined);
+    this.#exitRejection.catch(() => undefined);
     track(this);
   }
 
   static async start(subject: Subject, endpoint: string): Promise<SubjectProcess> {
-    const started = new SubjectProcess('subject-process.ts', subject, endpoint);
-    await started.#answer();
-    return started;
+    const client = new SubjectProcess('subject-process.ts', subject, endpoint);
+    await client.#nextResponse();
+    return client;
   }
 
   /** `endpoints` is a comma-separated list. */
   static async startQueue(subject: QueueSubject, endpoints: string): Promise<SubjectProcess<QueueCommands>> {
-    const started = new SubjectProcess<QueueCommands>('queue-process.ts', subject, endpoints);
-    await started.#answer();
-    return started;
+    const client = new SubjectProcess<QueueCommands>('queue-process.ts', subject, endpoints);
+    await client.#nextResponse();
+    return client;
   }
 
   /** Sends a command. Only one may be in flight. */
-  order<Type extends keyof CommandMap>(type: Type, given: RequestOf<CommandMap[Type]>): Promise<ResponseOf<CommandMap[Type]>> {
-    this.#child.send([type, given]);
-    return this.#answer() as Promise<ResponseOf<CommandMap[Type]>>;
+  order<Type extends keyof CommandMap>(type: Type, request: RequestOf<CommandMap[Type]>): Promise<ResponseOf<CommandMap[Type]>> {
+    this.#child.send([type, request]);
+    return this.#nextResponse() as Promise<ResponseOf<CommandMap[Type]>>;
   }
 
   residentBytes(): number {
@@ -47,7 +47,7 @@ export class SubjectProcess<CommandMap = Commands> {
 
   async stop(): Promise<void> {
     this.kill();
-    await this.#failed.catch(() => undefined);
+    await this.#exitRejection.catch(() => undefined);
   }
 
   kill(): void {
@@ -55,8 +55,8 @@ export class SubjectProcess<CommandMap = Commands> {
     untrack(this);
   }
 
-  async #answer(): Promise<unknown> {
-    const [answer] = (await Promise.race([once(this.#child, 'message'), this.#failed])) as [unknown];
-    return answer;
+  async #nextResponse(): Promise<unknown> {
+    const [response] = (await Promise.race([once(this.#child, 'message'), this.#exitRejection])) as [unknown];
+    return response;
   }
 }

@@ -14,20 +14,20 @@ export interface Client {
   lock?(name: string): Promise<() => Promise<unknown>>;
 }
 
-export async function open(subject: Subject, endpoint: string): Promise<Client> {
+export async function openClient(subject: Subject, endpoint: string): Promise<Client> {
   switch (subject) {
     case 'polder':
-      return polder(endpoint, false);
+      return openPolder(endpoint, false);
     case 'polder, batch':
-      return polder(endpoint, true);
+      return openPolder(endpoint, true);
     case 'etcd3':
-      return etcd3(endpoint);
+      return openEtcd3(endpoint);
     case 'grpc-js':
-      return grpcJs(endpoint);
+      return openGrpcJs(endpoint);
   }
 }
 
-async function polder(endpoint: string, batch: boolean): Promise<Client> {
+async function openPolder(endpoint: string, batch: boolean): Promise<Client> {
   const store = await connect([endpoint], { batch, timeout: '30s' });
   return {
     get: async (key) => (await store.get(key)).entry?.bytes,
@@ -42,7 +42,7 @@ async function polder(endpoint: string, batch: boolean): Promise<Client> {
   };
 }
 
-function etcd3(endpoint: string): Client {
+function openEtcd3(endpoint: string): Client {
   const client = new Etcd3({ hosts: endpoint });
   return {
     get: (key) => client.get(key).buffer(),
@@ -57,19 +57,19 @@ interface Codec<Message> {
 }
 
 /** A bare `@grpc/grpc-js` transport, using the message codecs of `@polder/client`. */
-function grpcJs(endpoint: string): Client {
+function openGrpcJs(endpoint: string): Client {
   const client = new GrpcJsClient(endpoint, credentials.createInsecure());
   const call = <Request, Response>(
     method: string,
-    requests: Codec<Request>,
-    responses: Codec<Response>,
+    requestCodec: Codec<Request>,
+    responseCodec: Codec<Response>,
     request: Request,
   ): Promise<Response | undefined> =>
     new Promise((resolve, reject) => {
-      const toBytes = (message: Request): Buffer => Buffer.from(requests.encode(message).finish());
-      const fromBytes = (bytes: Buffer): Response => responses.decode(bytes);
-      client.makeUnaryRequest(`/etcdserverpb.KV/${method}`, toBytes, fromBytes, request, (error, answer) => {
-        if (error === null) resolve(answer);
+      const toBytes = (message: Request): Buffer => Buffer.from(requestCodec.encode(message).finish());
+      const fromBytes = (bytes: Buffer): Response => responseCodec.decode(bytes);
+      client.makeUnaryRequest(`/etcdserverpb.KV/${method}`, toBytes, fromBytes, request, (error, response) => {
+        if (error === null) resolve(response);
         else reject(error);
       });
     });

@@ -4,8 +4,8 @@ import { connect, put } from '@polder/client';
 import type { Subject } from './orders.ts';
 import { SubjectProcess } from './subject.ts';
 
-const KEYS = 10_000;
-const QUICK_KEYS = 1_000;
+const KEY_COUNT = 10_000;
+const QUICK_KEY_COUNT = 1_000;
 /** etcd's limit on the number of operations in one transaction. */
 const MAX_OPERATIONS = 128;
 /** Time limit per client, which keeps the whole benchmark below 3 minutes. */
@@ -31,20 +31,20 @@ export async function benchWatches(
   const rows: WatchesRow[] = [];
   for (const subject of ['polder', 'etcd3'] as const) {
     progress(`client: watches of ${subject}`);
-    rows.push(await measureWatches(subject, endpoint, quick ? QUICK_KEYS : KEYS));
+    rows.push(await measureWatches(subject, endpoint, quick ? QUICK_KEY_COUNT : KEY_COUNT));
   }
   return rows;
 }
 
 async function measureWatches(subject: Subject, endpoint: string, keys: number): Promise<WatchesRow> {
   const client = await SubjectProcess.start(subject, endpoint);
-  const before = client.residentBytes();
+  const residentBytesBefore = client.residentBytes();
   const prefix = `watched/${subject}/`;
   const startMs = performance.now();
   const endMs = startMs + LIMIT_MS;
   const allEventsReceived = client.order('watch', { prefix, keys });
   const watchedMs = (await waitForWatchCount(endpoint, keys, endMs)) ? performance.now() - startMs : null;
-  const residentMb = (client.residentBytes() - before) / 1e6;
+  const residentMb = (client.residentBytes() - residentBytesBefore) / 1e6;
   const heardMs = watchedMs === null ? null : await measureUntilDone(allEventsReceived, endMs, () => putAll(endpoint, prefix, keys));
   allEventsReceived.catch(() => undefined);
   await client.stop();

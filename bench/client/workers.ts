@@ -1,14 +1,14 @@
 /**
- * Measures how the queue scales with workers and groups. Each shape (worker configuration) drains a backlog of 1 kB
- * jobs, alternating with BullMQ.
+ * Measures how the queue scales with the number of workers and job groups. Each worker setup (selected with `--shape`)
+ * drains a backlog of 1 kB jobs, alternating with BullMQ.
  */
 import { median } from '../kv/kv.ts';
 import { type BenchOptions, selectNames } from '../options.ts';
 import type { QueueUnderTest } from './contenders.ts';
 import type { Backlog } from './orders.ts';
 
-/** `target` is the minimum throughput relative to BullMQ. BullMQ runs every shape without groups. */
-const SHAPES = {
+/** `target` is the minimum throughput relative to BullMQ. BullMQ runs every setup without job groups. */
+const WORKER_SETUPS = {
   '1x16': { workers: 1, concurrency: 16, groups: 0, target: 0.7 },
   '4x4': { workers: 4, concurrency: 4, groups: 0, target: 0.7 },
   '16x1': { workers: 16, concurrency: 1, groups: 0, target: 0.5 },
@@ -18,11 +18,11 @@ const SHAPES = {
 const JOB_MS = ['0', '10'] as const;
 export const MAX_BYTES_READ_WITH_16_WORKERS = 3_500;
 export const MAX_HISTORY_BYTES = 1_400;
-const FULL = { rounds: 3, jobs: 5_000, limitMs: 15_000 } as const;
-const QUICK = { rounds: 1, jobs: 3_000, limitMs: 6_000 } as const;
+const FULL_PLAN = { rounds: 3, jobs: 5_000, limitMs: 15_000 } as const;
+const QUICK_PLAN = { rounds: 1, jobs: 3_000, limitMs: 6_000 } as const;
 
-type ShapeName = keyof typeof SHAPES;
-type Shape = (typeof SHAPES)[ShapeName];
+type SetupName = keyof typeof WORKER_SETUPS;
+type WorkerSetup = (typeof WORKER_SETUPS)[SetupName];
 
 export interface DrainFigures {
   readonly donePerSecond: number;
@@ -32,13 +32,13 @@ export interface DrainFigures {
   /** Bytes per job that the workers received on their sockets. */
   readonly bytesRead: number;
   /**
-   * Bytes per job that count toward the quota, from adding the job to completing it. Null for BullMQ, and if the round
-   * timed out.
+   * Bytes per job that count toward the store's size quota, from adding the job to completing it. Null for BullMQ, and
+   * if the round timed out.
    */
   readonly historyBytes: number | null;
 }
 
-export type WorkersRow = Shape & {
+export type WorkersRow = WorkerSetup & {
   readonly jobMs: number;
   /** Medians of the rounds, in the order of the contenders. */
   readonly measured: readonly DrainFigures[];
@@ -47,14 +47,14 @@ export type WorkersRow = Shape & {
 };
 
 export interface Selection {
-  readonly shapes: readonly ShapeName[];
+  readonly shapes: readonly SetupName[];
   readonly jobMs: readonly number[];
 }
 
 /** Throws if `--shape` or `--job-ms` has an unknown value. */
 export function selectShapes({ shapes, jobMs }: Pick<BenchOptions, 'shapes' | 'jobMs'>): Selection {
   return {
-    shapes: selectNames(Object.keys(SHAPES) as ShapeName[], shapes, '--shape'),
+    shapes: selectNames(Object.keys(WORKER_SETUPS) as SetupName[], shapes, '--shape'),
     jobMs: selectNames(JOB_MS, jobMs, '--job-ms').map(Number),
   };
 }
@@ -65,9 +65,9 @@ export async function benchWorkers(
   progress: (line: string) => void,
   quick: boolean,
 ): Promise<WorkersRow[]> {
-  const { rounds, jobs, limitMs } = quick ? QUICK : FULL;
+  const { rounds, jobs, limitMs } = quick ? QUICK_PLAN : FULL_PLAN;
   let queueCount = 0;
-  const runRound = async ({ workers, concurrency, groups }: Shape, jobMs: number): Promise<DrainFigures[]> => {
+  const runRound = async ({ workers, concurrency, groups }: WorkerSetup, jobMs: number): Promise<DrainFigures[]> => {
     const backlog = { queue: `q${++queueCount}`, jobs, workers, concurrency, groups, jobMs, limitMs };
     const figures: DrainFigures[] = [];
     for (const contender of contenders) figures.push(await drain(contender, backlog));
@@ -75,18 +75,18 @@ export async function benchWorkers(
   };
   const rows: WorkersRow[] = [];
   for (const name of selection.shapes) {
-    const shape = SHAPES[name];
+    const setup = WORKER_SETUPS[name];
     progress(`client: queue, shape ${name}`);
     // The first round only warms V8 up.
-    await runRound(shape, 0);
+    await runRound(setup, 0);
     for (const jobMs of selection.jobMs) {
       const results: DrainFigures[][] = [];
-      for (let round = 0; round < rounds; round++) results.push(await runRound(shape, jobMs));
-      const measured = contenders.map((_, at) => computeMedians(results.flatMap((figures) => figures[at] ?? [])));
+      for (let round = 0; round < rounds; round++) results.push(await runRound(setup, jobMs));
+      const measured = contenders.map((_, index) => computeMedians(results.flatMap((figures) => figures[index] ?? [])));
       const ratios = results.flatMap(([ours, theirs]) =>
         ours === undefined || theirs === undefined ? [] : ours.donePerSecond / theirs.donePerSecond,
       );
-      rows.push({ ...shape, jobMs, measured, ratios });
+      rows.push({ ...setup, jobMs, measured, ratios });
     }
   }
   return rows;

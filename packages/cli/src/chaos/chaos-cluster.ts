@@ -72,8 +72,8 @@ export class ChaosCluster extends Cluster<ChaosMember> {
 
   override async apply(fault: ClusterFault): Promise<string | null> {
     if (fault.type !== 'wipe' && fault.type !== 'storeRot') return super.apply(fault);
-    const obstacle = findDamageBlocker(fault.member, this.#plan.members.length, this.#damagedMember?.id ?? null);
-    const skipReason = obstacle ?? (await super.apply(fault));
+    const blocker = findDamageBlocker(fault.member, this.#plan.members.length, this.#damagedMember?.id ?? null);
+    const skipReason = blocker ?? (await super.apply(fault));
     if (skipReason === null) this.#damagedMember = this.members.find(({ id }) => id === fault.member) ?? null;
     return skipReason;
   }
@@ -83,14 +83,14 @@ export class ChaosCluster extends Cluster<ChaosMember> {
    * detect latent bit rot. Returns null, or after the time limit the reason why it is not repaired.
    */
   async waitForRepair(limitMs: number, signal: AbortSignal): Promise<string | null> {
-    const damaged = this.#damagedMember;
-    if (damaged === null) return null;
+    const damagedMember = this.#damagedMember;
+    if (damagedMember === null) return null;
     const isRepaired = async (): Promise<boolean> => {
-      const status = await fetchStatus(damaged.url);
+      const status = await fetchStatus(damagedMember.url);
       const isVoter = status?.members.some(({ id, isLearner }) => id === status.id && !isLearner) === true;
-      return isVoter && !status.configuration.joint && knowsLeader(status) && canReadAllData(damaged.url);
+      return isVoter && !status.configuration.joint && knowsLeader(status) && canReadAllData(damagedMember.url);
     };
-    if ((await pollUntil(isRepaired, { limitMs, signal })) === null) return `${damaged.name} has not repaired itself`;
+    if ((await pollUntil(isRepaired, { limitMs, signal })) === null) return `${damagedMember.name} has not repaired itself`;
     this.#damagedMember = null;
     return null;
   }

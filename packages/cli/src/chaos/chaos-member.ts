@@ -41,7 +41,7 @@ export class ChaosMember implements ClusterMember {
   #conditions: ToMember = HEALTHY;
   #expectedExitCause: string | null = null;
   /** A flipped bit in LMDB's own structures can crash the process. The next start then repairs the store. */
-  #hasRot = false;
+  #hasBitRot = false;
   #shouldRun = false;
   #isServing = false;
   #restartTimer: NodeJS.Timeout | null = null;
@@ -139,7 +139,7 @@ export class ChaosMember implements ClusterMember {
         break;
       case 'storeRot':
         if (!flipStoreBit(this.#directory, fault.pick)) return 'the member has no store yet';
-        this.#hasRot = true;
+        this.#hasBitRot = true;
         break;
       case 'diskError':
         this.#expectedExitCause = `its disk failed (${fault.code})`;
@@ -210,8 +210,8 @@ export class ChaosMember implements ClusterMember {
     this.#isServing = false;
     if (!this.#shouldRun) return;
     const expectedCause =
-      this.#expectedExitCause ?? (this.#hasRot && code === null ? 'a bit of its store has flipped' : null);
-    this.#hasRot = false;
+      this.#expectedExitCause ?? (this.#hasBitRot && code === null ? 'a bit of its store has flipped' : null);
+    this.#hasBitRot = false;
     this.#observer.onStopped(formatLogTail(this.#process.logTail()), expectedCause);
     this.#restartTimer = setTimeout(() => this.start(), RESTART_AFTER_MS);
   }

@@ -21,9 +21,11 @@ import type { WorkloadEvent } from './workload/workload.ts';
 /** Generous, to allow for a busy machine. */
 const START_LIMIT_MS = 120_000;
 const RECOVERY_LIMIT_MS = 180_000;
-/** After a full repair, the run waits for this many successful operations, but no longer than `CALM_LIMIT_MS`. */
+/**
+ * After a full repair, the run waits for this many successful operations, but no longer than `SUCCESS_WAIT_LIMIT_MS`.
+ */
 const RECOVERY_SUCCESSES = 50;
-const CALM_LIMIT_MS = 30_000;
+const SUCCESS_WAIT_LIMIT_MS = 30_000;
 const REPAIR_LIMIT_MS = 60_000;
 /** Scripts with more faults than this show a progress line instead of printing each fault. */
 const MAX_PRINTED_FAULTS = 60;
@@ -106,8 +108,8 @@ export class ChaosRun {
   readonly #signal: AbortSignal;
   readonly #load: Load;
   readonly #timeline = new Timeline();
-  readonly #injected: TimedFault[] = [];
-  readonly #skipped: Record<string, number> = {};
+  readonly #injectedFaults: TimedFault[] = [];
+  readonly #skipCounts: Record<string, number> = {};
   /** Violations by members and processes, such as unexpected exits. */
   readonly #failures: string[] = [];
   #stepsPlayed = 0;
@@ -135,27 +137,27 @@ export class ChaosRun {
       onLeads: (member, term) => this.#timeline.member(member, `leads term ${term}`),
       onStopped: (member, lastLines, expectedCause) => this.#onStopped(member, lastLines, expectedCause),
     });
-    const ended = new AbortController();
+    const stopController = new AbortController();
     try {
       await this.#waitUntilReady(cluster);
       await load.start(cluster);
       this.#startedMs = performance.now();
       this.#timeline.begin();
-      this.#timeline.watchClients(() => load.successes, ended.signal);
+      this.#timeline.watchClients(() => load.successes, stopController.signal);
       await this.#injectAll(cluster);
       if (await this.#recover(cluster)) await load.check(cluster);
     } finally {
-      ended.abort();
+      stopController.abort();
       await load.stop();
       this.#terminal.progress('Stopping the members.');
       await cluster.stop();
     }
     return {
       ...load.result(),
-      faultTimes: this.#injected,
+      faultTimes: this.#injectedFaults,
       played: this.#stepsPlayed,
       timeline: this.#timeline.format(),
-      leftOut: this.#skipped,
+      leftOut: this.#skipCounts,
       failures: this.#failures,
       interrupted: this.#signal.aborted,
     };
@@ -164,9 +166,9 @@ export class ChaosRun {
   async #waitUntilReady(cluster: ChaosCluster): Promise<void> {
     const problem = await cluster.waitForConvergence(START_LIMIT_MS, this.#signal);
     if (problem === null) return;
-    const why = this.#signal.aborted ? 'Interrupted' : `The members did not start within ${START_LIMIT_MS / 1_000} s`;
+    const reason = this.#signal.aborted ? 'Interrupted' : `The members did not start within ${START_LIMIT_MS / 1_000} s`;
     const logs = this.#failures.length === 0 ? '' : `\n${this.#failures.join('\n')}`;
-    throw new CommandError(ExitCode.unknown, `${why}: ${problem}. Nothing was tested.${logs}`);
+    throw new CommandError(ExitCode.unknown, `${reason}: ${problem}. Nothing was tested.${logs}`);
   }
 
   async #injectAll(cluster: ChaosCluster): Promise<void> {
@@ -180,7 +182,7 @@ export class ChaosRun {
         ...(fault.type === 'heal' && fault.all === true ? { expects: () => this.#waitForRecovery(cluster) } : {}),
       }),
     );
-    const line = new ProgressLine(this.#terminal, () => this.#progress());
+    const line = new ProgressLine(this.#terminal, () => this.#formatProgress());
     const apply = async (fault: AnyFault, description: string): Promise<void> => {
       const text = await this.#inject(cluster, fault, description);
       if (faults.length <= MAX_PRINTED_FAULTS) line.print(text);
@@ -200,11 +202,11 @@ export class ChaosRun {
     const skipReason =
       ('process' in fault ? null : await cluster.apply(fault)) ?? (await this.#load.apply?.(fault)) ?? null;
     if (skipReason === null || isRepairStep(fault)) {
-      this.#injected.push({ atUs, fault });
+      this.#injectedFaults.push({ atUs, fault });
       return `${this.#timeline.now}: ${text}`;
     }
-    const what = `${fault.type} (${skipReason})`;
-    this.#skipped[what] = (this.#skipped[what] ?? 0) + 1;
+    const skipKey = `${fault.type} (${skipReason})`;
+    this.#skipCounts[skipKey] = (this.#skipCounts[skipKey] ?? 0) + 1;
     return `${this.#timeline.now}: skipped: ${text} (${skipReason})`;
   }
 
@@ -215,13 +217,13 @@ export class ChaosRun {
   async #waitForRecovery(cluster: ChaosCluster): Promise<void> {
     await cluster.waitForRepair(REPAIR_LIMIT_MS, this.#signal);
     const target = this.#load.successes + RECOVERY_SUCCESSES;
-    await pollUntil(() => this.#load.successes >= target, { limitMs: CALM_LIMIT_MS, signal: this.#signal });
+    await pollUntil(() => this.#load.successes >= target, { limitMs: SUCCESS_WAIT_LIMIT_MS, signal: this.#signal });
     this.#load.setCalm?.(true);
   }
 
-  #progress(): string {
+  #formatProgress(): string {
     const { script, forMs } = this.#options;
-    const faultCount = countFaults({ faults: this.#injected });
+    const faultCount = countFaults({ faults: this.#injectedFaults });
     const operations = plural(this.#load.successes, 'operation');
     const { now } = this.#timeline;
     if (forMs !== undefined)

@@ -1,4 +1,4 @@
-/** Breaks real clusters: `npm run test:long`. */
+/** Runs `polder chaos` against real clusters. These tests are part of `npm run test:long`. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -12,7 +12,7 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import type { WorkloadEvent } from './workload/workload.ts';
 
 const COMMAND = fileURLToPath(new URL('../../bin/polder.js', import.meta.url));
-const PAGE = new URL('README.md', import.meta.url);
+const README = new URL('README.md', import.meta.url);
 
 let directory: string;
 
@@ -25,12 +25,12 @@ afterEach(() => {
 });
 
 /** Runs the command. `onLine` gets each line of its progress. */
-async function chaos(words: readonly string[], onLine: (line: string, interrupt: () => void) => void = () => {}) {
-  const child = spawn(process.execPath, [COMMAND, 'chaos', ...words, '--out', directory], {
+async function runChaos(args: readonly string[], onLine: (line: string, interrupt: () => void) => void = () => {}) {
+  const child = spawn(process.execPath, [COMMAND, 'chaos', ...args, '--out', directory], {
     env: { ...process.env, NO_COLOR: '1' },
     stdio: ['ignore', 'pipe', 'pipe'],
   });
-  const ended = once(child, 'exit');
+  const exit = once(child, 'exit');
   let out = '';
   const stderr: string[] = [];
   child.stdout.setEncoding('utf8').on('data', (text: string) => void (out += text));
@@ -38,15 +38,15 @@ async function chaos(words: readonly string[], onLine: (line: string, interrupt:
     stderr.push(line);
     onLine(line, () => child.kill('SIGINT'));
   }
-  const [code] = await ended;
+  const [code] = await exit;
   return { code, out, said: stderr.join('\n') };
 }
 
 test('the README’s script breaks a real cluster, which loses no data and is removed afterwards', async () => {
-  const [, script = ''] = /```json\n(\{\n {2}"members".*?)```/s.exec(readFileSync(PAGE, 'utf8')) ?? [];
+  const [, script = ''] = /```json\n(\{\n {2}"members".*?)```/s.exec(readFileSync(README, 'utf8')) ?? [];
   const path = join(directory, 'faults.json');
   writeFileSync(path, script);
-  const { code, out, said: stderr } = await chaos([path, '--json']);
+  const { code, out, said: stderr } = await runChaos([path, '--json']);
   expect(code, out + stderr).toBe(0);
   const result = JSON.parse(out);
   expect(result).toMatchObject({ outcome: 'valid', leftOut: {}, failures: [], interrupted: false });
@@ -76,7 +76,7 @@ test('no stale state is served after all members restart or a new one joins', as
     { type: 'pause', member: 4 },
   ].map((fault, i) => ({ atUs: (1 + 3 * i) * 1_000_000, do: 'fault', fault }));
   writeFileSync(path, JSON.stringify({ script }));
-  const { code, out, said: stderr } = await chaos([path, '--json']);
+  const { code, out, said: stderr } = await runChaos([path, '--json']);
   expect(code, out + stderr).toBe(0);
   const { faults, revisions, leftOut } = JSON.parse(out);
   expect([faults, leftOut]).toEqual([{ join: 1, restartAll: 3, pause: 1 }, {}]);
@@ -95,7 +95,7 @@ test('members recover from successive disk stalls, bit rot and wipes', async () 
     { type: 'storeRot', member: 3, pick: 100_000 },
   ].map((fault, i) => ({ atUs: (1 + i) * 1_000_000, do: 'fault', fault }));
   writeFileSync(path, JSON.stringify({ script }));
-  const { code, out, said: stderr } = await chaos([path, '--json']);
+  const { code, out, said: stderr } = await runChaos([path, '--json']);
   expect(code, out + stderr).toBe(0);
   const { faults, leftOut } = JSON.parse(out);
   expect(faults).toEqual({ diskStall: 1, wipe: 1, storeRot: 1 });
@@ -107,7 +107,7 @@ test('Ctrl-C ends the run, its members and their data', async () => {
     code,
     out,
     said: stderr,
-  } = await chaos(['--seed', '1', '--faults', '20'], (line, interrupt) => {
+  } = await runChaos(['--seed', '1', '--faults', '20'], (line, interrupt) => {
     if (/^\d+\.\d s: member/.test(line)) interrupt();
   });
   expect(code, stderr).toBe(2);
@@ -121,7 +121,7 @@ async function runWorkload(fixture: string, faults: readonly (readonly [number, 
   const script = faults.map(([second, fault]) => ({ atUs: second * 1_000_000, do: 'fault', fault }));
   writeFileSync(path, JSON.stringify({ members: 1, script }));
   const workload = fileURLToPath(new URL(`workload/${fixture}.fixture.ts`, import.meta.url));
-  const { code, out, said: stderr } = await chaos([path, '--workload', workload, '--json']);
+  const { code, out, said: stderr } = await runChaos([path, '--workload', workload, '--json']);
   return { code, told: out + stderr, result: JSON.parse(out) };
 }
 
@@ -185,14 +185,14 @@ test("a workload's process is killed, paused and cut off, and its clock is shift
 
 test('the README’s workload runs under random faults for the requested duration', async () => {
   const [, module = ''] =
-    /```js\n([^`]*?export default \{\n {2}processes.*?)```/s.exec(readFileSync(PAGE, 'utf8')) ?? [];
+    /```js\n([^`]*?export default \{\n {2}processes.*?)```/s.exec(readFileSync(README, 'utf8')) ?? [];
   writeFileSync(join(directory, 'counter.mjs'), module);
   symlinkSync(fileURLToPath(new URL('../../../../node_modules', import.meta.url)), join(directory, 'node_modules'));
   const {
     code,
     out,
     said: stderr,
-  } = await chaos(['--workload', join(directory, 'counter.mjs'), '--for', '15s', '--seed', '3']);
+  } = await runChaos(['--workload', join(directory, 'counter.mjs'), '--for', '15s', '--seed', '3']);
   expect(code, out + stderr).toBe(0);
   expect(out).toMatch(/found nothing wrong after [1-9]\d* faults.*counted to [1-9]/s);
 });
@@ -208,8 +208,8 @@ test.each([
   ['missing.mjs', null, 'there is no such file. Name a module, or jobs'],
   ['empty.mjs', '', 'its default export needs the functions "run" and "check"'],
   ['many.mjs', 'export default { processes: 99, run() {}, check() {} }', 'must be an integer from 1 to 32'],
-])('rejects the workload %s before it starts a member', async (name, text, why) => {
+])('rejects the workload %s before it starts a member', async (name, text, reason) => {
   if (text !== null) writeFileSync(join(directory, name), text);
-  const { code, said: stderr } = await chaos(['--workload', join(directory, name)]);
-  expect([code, stderr]).toEqual([2, expect.stringContaining(why)]);
+  const { code, said: stderr } = await runChaos(['--workload', join(directory, name)]);
+  expect([code, stderr]).toEqual([2, expect.stringContaining(reason)]);
 });

@@ -9,10 +9,10 @@ import { ChaosRun, type Load, type LoadContext } from './chaos-run.ts';
 import { countFaults, type FaultScript, DEFAULT_MEMBER_COUNT, readScript } from './fault-script.ts';
 import { generateFaults } from './random-faults.ts';
 import { RegisterLoad } from './register-load.ts';
-import { checkRun, resultJson, resultText, toExitCode } from './result.ts';
+import { checkRun, formatResultJson, formatResultText, toExitCode } from './result.ts';
 import { RunFiles } from './run-files.ts';
 import { loadWorkload } from './workload/workload.ts';
-import { WorkloadLoad } from './workload/workload-load.ts';
+import { WorkloadRunner } from './workload/workload-load.ts';
 
 const DEFAULT_FAULT_COUNT = 30;
 
@@ -44,14 +44,14 @@ export async function chaos(
   files.writeScript(script, slowdown);
   const seconds = Math.ceil(((script.faults.at(-1)?.atUs ?? 0) * slowdown) / 1_000_000);
   const source = path ?? `seed ${seed}`;
-  const what =
+  const plan =
     flags.for === undefined
       ? `${plural(countFaults(script), 'fault')} of ${source} in ${seconds} s`
       : `Faults of ${source} for ${formatDuration(flags.for)}`;
   const processes = workload === null ? '' : ` and the processes of ${workload.name}`;
-  terminal.progress(`${what}, on ${plural(script.members, 'member')}${processes}. Ctrl-C ends the run.`);
+  terminal.progress(`${plan}, on ${plural(script.members, 'member')}${processes}. Ctrl-C ends the run.`);
   const load = (context: LoadContext): Load =>
-    workload === null ? new RegisterLoad(context) : new WorkloadLoad(workload, context);
+    workload === null ? new RegisterLoad(context) : new WorkloadRunner(workload, context);
   const options = { script, slowdown, forMs: flags.for, directory: files.members, load };
   const record = await new ChaosRun(options, terminal, signal).run();
   if (flags.for !== undefined)
@@ -59,11 +59,11 @@ export async function chaos(
   const result = checkRun(record);
   const exitCode = toExitCode(result);
   const { script: faults, timeline, history, events } = files;
-  const json = resultJson(result, { faults, timeline, ...(workload === null ? { history } : { events }) });
+  const json = formatResultJson(result, { faults, timeline, ...(workload === null ? { history } : { events }) });
   files.write(record, json);
   // After a violation the members' data is kept, because it may show the cause.
   if (exitCode !== ExitCode.failure) files.removeMembers();
-  terminal.data(flags.json === true ? json : resultText(result));
+  terminal.data(flags.json === true ? json : formatResultText(result));
   terminal.progress(
     [
       ...(exitCode === ExitCode.failure ? [`Data and logs of the members: ${files.members}`] : []),

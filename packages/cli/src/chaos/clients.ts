@@ -11,7 +11,7 @@ const ACTIVE_KEYS = 4;
 /** Clients switch to new keys after this time. Short histories keep the search for a violation fast. */
 const KEY_GROUP_MS = 3_000;
 const THINK_MS = 20;
-const LEDGER_THINK_MS = 60;
+const WRITE_ONCE_THINK_MS = 60;
 const FAILURE_DELAY_MS = 150;
 const OPERATION_TIMEOUT_MS = 1_500;
 const READERS = 8;
@@ -21,7 +21,7 @@ interface Member {
   readonly url: string;
 }
 
-/** An acknowledged write to a key that nobody else writes. `by` is the name of the member that acknowledged it. */
+/** An acknowledged write to a key that nobody else writes, with the name of the member that acknowledged it. */
 interface AcknowledgedWrite {
   readonly by: string;
   readonly key: string;
@@ -43,7 +43,7 @@ export class Clients {
   readonly #padsValues: boolean;
   readonly #startedMs = performance.now();
   /** Keys that are written only once, with their value. Each must still have it at the end. */
-  readonly #ledger = new Map<string, string>();
+  readonly #acknowledgedValues = new Map<string, string>();
   readonly #keys = new Set<string>();
   #clients: Promise<void>[] = [];
   #isRunning = false;
@@ -61,7 +61,7 @@ export class Clients {
   }
 
   get ledger(): ReadonlyMap<string, string> {
-    return this.#ledger;
+    return this.#acknowledgedValues;
   }
 
   get keys(): ReadonlySet<string> {
@@ -72,13 +72,13 @@ export class Clients {
   start(): void {
     this.#isRunning = true;
     const loops = Array.from({ length: REGISTER_CLIENTS }, (_, n) =>
-      this.#loop(n, THINK_MS, this.#newRegisterOperation()),
+      this.#runClient(n, THINK_MS, this.#newRegisterOperation()),
     );
     this.#clients = [
       ...loops,
-      this.#loop(
+      this.#runClient(
         REGISTER_CLIENTS,
-        LEDGER_THINK_MS,
+        WRITE_ONCE_THINK_MS,
         async (...args) => (await this.#writeOnce(...args, OPERATION_TIMEOUT_MS)).outcome,
       ),
     ];
@@ -112,7 +112,7 @@ export class Clients {
     timeoutMs = OPERATION_TIMEOUT_MS,
   ): Promise<AcknowledgedWrite> {
     let first: AcknowledgedWrite | null = null;
-    const missing = (): string => `no write is acknowledged by ${members.map(({ name }) => name).join(', ')}`;
+    const describeFailure = (): string => `no write is acknowledged by ${members.map(({ name }) => name).join(', ')}`;
     const attempts = members.map((member) =>
       this.at(member, (client, connection) =>
         expectEventually(async () => {
@@ -120,14 +120,14 @@ export class Clients {
           const { key, value, outcome } = await this.#writeOnce(client, connection, timeoutMs);
           if (outcome.type === 'ok') first ??= { by: member.name, key, value };
           return first;
-        }, missing),
+        }, describeFailure),
       ),
     );
     return Promise.race(attempts);
   }
 
   untilRead(member: Member, key: string): Promise<string | null> {
-    return this.at(member, (...args) => untilRead(...args, key));
+    return this.at(member, (...args) => readWithRetries(...args, key));
   }
 
   /**
@@ -139,9 +139,9 @@ export class Clients {
     const lost: string[] = [];
     const read = async (client: RecordedClient, member: EtcdClient): Promise<void> => {
       for (let key = keys.pop(); key !== undefined; key = keys.pop()) {
-        const found = await untilRead(client, member, key);
-        const expected = this.#ledger.get(key);
-        if (expected !== undefined && found !== expected) lost.push(`${key} = ${expected}, read ${found}`);
+        const actual = await readWithRetries(client, member, key);
+        const expected = this.#acknowledgedValues.get(key);
+        if (expected !== undefined && actual !== expected) lost.push(`${key} = ${expected}, read ${actual}`);
       }
     };
     const members = this.#members;
@@ -150,21 +150,21 @@ export class Clients {
   }
 
   /** Runs a client, which fails over to the next member after an error. */
-  async #loop(
+  async #runClient(
     n: number,
     thinkMs: number,
     operate: (client: RecordedClient, member: EtcdClient) => Promise<OperationOutcome>,
   ): Promise<void> {
     const client = new RecordedClient(this.#recorder, this.#padsValues);
     const members = this.#members.map(({ name, url }) => ({ name, client: clientFor([url]) }));
-    let at = n % members.length;
+    let memberIndex = n % members.length;
     while (this.#isRunning) {
-      const { name, client: member } = members[at] as (typeof members)[number];
+      const { name, client: member } = members[memberIndex] as (typeof members)[number];
       const minRevision = this.#revisionLog?.newest(name) ?? 0;
       const outcome = await operate(client, member);
       if (outcome.type === 'ok' && outcome.written !== undefined) this.#reportWrite(name, minRevision, outcome.written);
       const failed = outcome.type === 'info' || (outcome.type === 'fail' && outcome.failure !== null);
-      if (failed) at = (at + 1) % members.length;
+      if (failed) memberIndex = (memberIndex + 1) % members.length;
       await sleep(failed ? FAILURE_DELAY_MS : thinkMs);
     }
     for (const member of members) member.client.close();
@@ -176,27 +176,30 @@ export class Clients {
     this.#revisionLog?.add({ type: 'read', member, atLeast: minRevision, asked: { key }, answer });
   }
 
-  /** Returns random reads, writes and compare-and-sets on the current keys. Every written value is unique. */
+  /**
+   * Returns a function that performs one random read, write or compare-and-set on the current keys. Every written value
+   * is unique.
+   */
   #newRegisterOperation(): (client: RecordedClient, member: EtcdClient) => Promise<OperationOutcome> {
-    const seen = new Map<string, string>();
+    const lastSeenValues = new Map<string, string>();
     return async (client, member) => {
       const group = Math.floor((performance.now() - this.#startedMs) / KEY_GROUP_MS);
       const key = `${this.#prefix}register/${group}/${Math.floor(Math.random() * ACTIVE_KEYS)}`;
       this.#keys.add(key);
-      const roll = Math.random();
-      const old = seen.get(key);
+      const randomValue = Math.random();
+      const lastSeen = lastSeenValues.get(key);
       let outcome: OperationOutcome;
-      if (roll < 0.3) {
+      if (randomValue < 0.3) {
         this.#valueCount++;
         outcome = await client.write(member, key, `v${this.#valueCount}`, OPERATION_TIMEOUT_MS);
-      } else if (roll < 0.6 && old !== undefined) {
+      } else if (randomValue < 0.6 && lastSeen !== undefined) {
         this.#valueCount++;
-        outcome = await client.cas(member, key, old, `v${this.#valueCount}`, OPERATION_TIMEOUT_MS);
+        outcome = await client.cas(member, key, lastSeen, `v${this.#valueCount}`, OPERATION_TIMEOUT_MS);
       } else {
         outcome = await client.read(member, key, OPERATION_TIMEOUT_MS);
       }
-      if (outcome.type === 'ok' && outcome.value !== null) seen.set(key, outcome.value);
-      else seen.delete(key);
+      if (outcome.type === 'ok' && outcome.value !== null) lastSeenValues.set(key, outcome.value);
+      else lastSeenValues.delete(key);
       return outcome;
     };
   }
@@ -207,19 +210,19 @@ export class Clients {
     const key = `${this.#prefix}once/${String(this.#valueCount).padStart(6, '0')}`;
     this.#keys.add(key);
     const outcome = await client.write(member, key, value, timeoutMs);
-    if (outcome.type === 'ok') this.#ledger.set(key, value);
+    if (outcome.type === 'ok') this.#acknowledgedValues.set(key, value);
     return { key, value, outcome };
   }
 }
 
 /** Retries a read until it succeeds. A single attempt may time out on a busy machine. */
-async function untilRead(client: RecordedClient, member: EtcdClient, key: string): Promise<string | null> {
-  let why = 'refused';
+async function readWithRetries(client: RecordedClient, member: EtcdClient, key: string): Promise<string | null> {
+  let lastError = 'refused';
   const attempt = async (): Promise<{ readonly value: string | null } | null> => {
     const outcome = await client.read(member, key, OPERATION_TIMEOUT_MS);
     if (outcome.type === 'ok') return outcome;
-    why = outcome.failure?.message ?? why;
+    lastError = outcome.failure?.message ?? lastError;
     return null;
   };
-  return (await expectEventually(attempt, () => `${key} cannot be read: ${why}`)).value;
+  return (await expectEventually(attempt, () => `${key} cannot be read: ${lastError}`)).value;
 }

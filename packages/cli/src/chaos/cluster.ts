@@ -122,12 +122,12 @@ export class Cluster<Member extends ClusterMember = ClusterMember> {
     let problems: string[] = [];
     const hasConverged = async (): Promise<boolean> => {
       const statuses = await this.statuses();
-      const last = Math.max(...statuses.map((each) => each?.commit ?? 0));
+      const maxCommit = Math.max(...statuses.map((each) => each?.commit ?? 0));
       problems = this.members.flatMap(({ name }, i) => {
         const status = statuses[i] ?? null;
         if (status === null) return [`${name} does not answer`];
         if (!knowsLeader(status)) return [`${name} knows no leader`];
-        return status.applied === last ? [] : [`${name} has applied ${status.applied} of ${last} entries`];
+        return status.applied === maxCommit ? [] : [`${name} has applied ${status.applied} of ${maxCommit} entries`];
       });
       problems.push(...this.unfinished);
       return problems.length === 0;
@@ -138,7 +138,7 @@ export class Cluster<Member extends ClusterMember = ClusterMember> {
   /** Waits until every member answers and knows the same leader in the same term. */
   waitForLeader(): Promise<{ readonly leader: Member; readonly term: number }> {
     let statuses: (MemberStatus | null)[] = [];
-    const states = (): string[] =>
+    const describeStates = (): string[] =>
       this.members.map(
         ({ name }, i) => `${name} ${statuses[i] ? `${statuses[i].role} term ${statuses[i].term}` : 'no answer'}`,
       );
@@ -147,18 +147,18 @@ export class Cluster<Member extends ClusterMember = ClusterMember> {
         statuses = await this.statuses();
         const term = statuses[0]?.term ?? 0;
         const [leader, other] = this.members.filter((_, i) => statuses[i] && isLeader(statuses[i]));
-        const agree = statuses.every((status) => status !== null && knowsLeader(status) && status.term === term);
-        return agree && leader !== undefined && other === undefined && { leader, term };
+        const allAgree = statuses.every((status) => status !== null && knowsLeader(status) && status.term === term);
+        return allAgree && leader !== undefined && other === undefined && { leader, term };
       },
-      () => `the members do not agree on a leader: ${states().join('; ')}`,
+      () => `the members do not agree on a leader: ${describeStates().join('; ')}`,
     );
   }
 
   async #restartAll(how: Ending): Promise<void> {
-    const end = (member: Member): Promise<unknown> =>
+    const stopMember = (member: Member): Promise<unknown> =>
       (how === 'stop' ? member.stop?.() : undefined) ??
       member.apply({ type: 'crash', member: member.id, power: how === 'power' });
-    await Promise.all(this.members.map(end));
+    await Promise.all(this.members.map(stopMember));
     await Promise.all(this.members.map((member) => member.apply({ type: 'restart', member: member.id })));
   }
 

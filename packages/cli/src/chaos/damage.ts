@@ -7,8 +7,8 @@ import { isStoreName } from '@polder/server';
 const MIN_MEMBERS = 3;
 
 /**
- * Flips one bit in the store's file, in a byte that is not zero, since most zeros are unused space. A running member has
- * mapped the file, and sees the change. Returns false if there is no store yet.
+ * Flips one bit in the store's file. The random number `pick` selects a nonzero byte, since most zeros are unused
+ * space. A running member has memory-mapped the file, so it sees the change. Returns false if there is no store yet.
  */
 export function flipStoreBit(directory: string, pick: number): boolean {
   const name = existsSync(directory) ? readdirSync(directory).find(isStoreName) : undefined;
@@ -16,9 +16,9 @@ export function flipStoreBit(directory: string, pick: number): boolean {
   if (file === null) return false;
   try {
     const bytes = readFileSync(file);
-    const from = pick % Math.max(1, bytes.length);
-    const after = bytes.subarray(from).findIndex((byte) => byte !== 0);
-    const offset = after >= 0 ? from + after : bytes.findLastIndex((byte) => byte !== 0);
+    const startOffset = pick % Math.max(1, bytes.length);
+    const distance = bytes.subarray(startOffset).findIndex((byte) => byte !== 0);
+    const offset = distance >= 0 ? startOffset + distance : bytes.findLastIndex((byte) => byte !== 0);
     if (offset < 0) return false;
     writeSync(file, Uint8Array.of((bytes[offset] as number) ^ (1 << (pick % 8))), 0, 1, offset);
     return true;
@@ -37,8 +37,8 @@ function openIfExists(path: string): number | null {
   }
 }
 
-/** Returns why a member must not be damaged now, or null. `damaged` is the member that has not recovered yet. */
-export function findDamageBlocker(member: number, members: number, damaged: number | null): string | null {
+/** Returns why a member must not be damaged now, or null. `damagedId` is the member that has not recovered yet. */
+export function findDamageBlocker(member: number, members: number, damagedId: number | null): string | null {
   if (members < MIN_MEMBERS) return `a cluster needs ${MIN_MEMBERS} members to repair one`;
-  return damaged === null || damaged === member ? null : 'another member is still damaged';
+  return damagedId === null || damagedId === member ? null : 'another member is still damaged';
 }

@@ -2,15 +2,15 @@ import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
 import { parseScript, readScript } from './fault-script.ts';
 
-const step = (fault: object, atUs = 1): object => ({ atUs, do: 'fault', fault });
-const script = (steps: readonly object[], more: object = {}): string => JSON.stringify({ ...more, script: steps });
+const faultStep = (fault: object, atUs = 1): object => ({ atUs, do: 'fault', fault });
+const scriptJson = (steps: readonly object[], fields: object = {}): string => JSON.stringify({ ...fields, script: steps });
 
 test('fills in defaults, and sorts the steps by time', () => {
-  const text = script([
-    step({ type: 'crash', member: 3 }, 500),
-    step({ type: 'partition', links: [[2, 1]] }, 20),
-    step({ type: 'diskFull', member: 1 }, 30),
-    step({ type: 'clock', member: 1, stepMs: -60_000 }, 40),
+  const text = scriptJson([
+    faultStep({ type: 'crash', member: 3 }, 500),
+    faultStep({ type: 'partition', links: [[2, 1]] }, 20),
+    faultStep({ type: 'diskFull', member: 1 }, 30),
+    faultStep({ type: 'clock', member: 1, stepMs: -60_000 }, 40),
   ]);
   expect(parseScript(text)).toEqual({
     members: 3,
@@ -25,10 +25,10 @@ test('fills in defaults, and sorts the steps by time', () => {
 });
 
 test('allows faults on members that joined earlier in the script', () => {
-  const text = script([
-    step({ type: 'join' }, 10),
-    step({ type: 'restartAll' }, 20),
-    step({ type: 'pause', member: 4 }, 30),
+  const text = scriptJson([
+    faultStep({ type: 'join' }, 10),
+    faultStep({ type: 'restartAll' }, 20),
+    faultStep({ type: 'pause', member: 4 }, 30),
   ]);
   expect(parseScript(text).faults).toEqual([
     { atUs: 10, fault: { type: 'join' } },
@@ -48,26 +48,26 @@ test.each([
   ['{"script": [', 'it is not JSON'],
   ['[]', 'it is not a JSON object'],
   ['{"members": 3}', 'it has no list "script"'],
-  [script([]), 'it has no faults'],
-  [script([step({ type: 'heal' })], { members: 0 }), '"members" is 0, and must be an integer from 1 to 7'],
-  [script([{ do: 'fault', fault: { type: 'heal' } }]), 'step 1 of its script needs "atUs"'],
-  [script([{ atUs: 5, fault: { type: 'heal' } }]), 'step 1 of its script needs "do": "fault"'],
+  [scriptJson([]), 'it has no faults'],
+  [scriptJson([faultStep({ type: 'heal' })], { members: 0 }), '"members" is 0, and must be an integer from 1 to 7'],
+  [scriptJson([{ do: 'fault', fault: { type: 'heal' } }]), 'step 1 of its script needs "atUs"'],
+  [scriptJson([{ atUs: 5, fault: { type: 'heal' } }]), 'step 1 of its script needs "do": "fault"'],
   [
-    script([step({ type: 'heal' }), step({ type: 'explode', member: 1 })]),
+    scriptJson([faultStep({ type: 'heal' }), faultStep({ type: 'explode', member: 1 })]),
     'step 2 of its script has the fault "explode"',
   ],
-  [script([step({ type: 'constructor' })]), 'There are partition, heal'],
-  [script([step({ type: 'pause' })]), 'a pause, needs "member": an integer'],
-  [script([step({ type: 'pause', member: 4 })]), 'names member 4, and there are only 3'],
-  [script([step({ type: 'restartAll', how: 'softly' })]), 'needs "how": stop, kill or power'],
-  [script([step({ type: 'partition', links: [1, 2] })]), 'needs "links": the links to cut, each as [from, to]'],
-  [script([step({ type: 'diskSlow', member: 1, times: 'very' })]), 'needs "times": an integer from 1'],
+  [scriptJson([faultStep({ type: 'constructor' })]), 'There are partition, heal'],
+  [scriptJson([faultStep({ type: 'pause' })]), 'a pause, needs "member": an integer'],
+  [scriptJson([faultStep({ type: 'pause', member: 4 })]), 'names member 4, and there are only 3'],
+  [scriptJson([faultStep({ type: 'restartAll', how: 'softly' })]), 'needs "how": stop, kill or power'],
+  [scriptJson([faultStep({ type: 'partition', links: [1, 2] })]), 'needs "links": the links to cut, each as [from, to]'],
+  [scriptJson([faultStep({ type: 'diskSlow', member: 1, times: 'very' })]), 'needs "times": an integer from 1'],
 ])('rejects %s, and says what to do', (text, message) => {
   expect(() => parseScript(text)).toThrow(message);
 });
 
 test('fills in the defaults of process faults', () => {
-  const text = script([step({ type: 'cutOff', process: 2 }), step({ type: 'shiftClock', process: 1, aheadMs: -5 })]);
+  const text = scriptJson([faultStep({ type: 'cutOff', process: 2 }), faultStep({ type: 'shiftClock', process: 1, aheadMs: -5 })]);
   expect(parseScript(text, 2).faults.map(({ fault }) => fault)).toEqual([
     { type: 'cutOff', process: 2, how: 'silent' },
     { type: 'shiftClock', process: 1, driftPpm: 0, aheadMs: -5 },
@@ -81,5 +81,5 @@ test.each([
   [{ type: 'cutOff', process: 1, how: 'gently' }, 2, 'needs "how": silent, answers or reset'],
   [{ type: 'pause', process: 1 }, 2, 'cannot name a process. Processes have killProcess'],
 ])('rejects %j with %i processes', (fault, processes, message) => {
-  expect(() => parseScript(script([step(fault)]), processes)).toThrow(message);
+  expect(() => parseScript(scriptJson([faultStep(fault)]), processes)).toThrow(message);
 });

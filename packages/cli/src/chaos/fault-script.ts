@@ -28,7 +28,7 @@ export interface FaultScript {
   readonly members: number;
   /** Sorted by time. */
   readonly faults: readonly TimedFault[];
-  /** The default slowdown factor. */
+  /** The default factor by which the times of the script are stretched. */
   readonly slowdown: number;
 }
 
@@ -55,7 +55,7 @@ export const MAX_MEMBERS = 7;
 const TRACE_SLOWDOWN = 10;
 const MAX_TIME_US = 30 * 24 * 3_600_000_000;
 
-const KINDS: Readonly<Record<string, { readonly fields: Readonly<Record<string, FaultField>> }>> = {
+const FAULT_DEFINITIONS: Readonly<Record<string, { readonly fields: Readonly<Record<string, FaultField>> }>> = {
   ...FAULTS,
   ...PROCESS_FAULTS,
 };
@@ -80,22 +80,22 @@ export function parseScript(text: string, processes = 0): FaultScript {
   if (!Array.isArray(steps))
     throw scriptError('it has no list "script". Write a file such as {"members": 3, "script": [...]}');
   const members = parseClusterSize(file, isTrace);
-  const joiners = steps.filter(
+  const joinSteps = steps.filter(
     (step: Partial<ScriptStep> | null) => step?.do === 'fault' && step.fault?.type === 'join',
   );
   const faults = steps.flatMap((step: Partial<ScriptStep> | null, i): TimedFault[] => {
-    const where = `step ${i + 1} of its script`;
+    const stepName = `step ${i + 1} of its script`;
     if (step?.do === 'operation') return [];
     const { atUs, fault } = (step ?? {}) as { atUs?: unknown; fault?: Fields };
     if (!isIntegerBetween(atUs, 0, MAX_TIME_US))
-      throw scriptError(`${where} needs "atUs", the time in microseconds since the start`);
+      throw scriptError(`${stepName} needs "atUs", the time in microseconds since the start`);
     if (step?.do !== 'fault' || typeof fault !== 'object' || fault === null) {
-      throw scriptError(`${where} needs "do": "fault" and a "fault" such as {"type": "crash", "member": 1}`);
+      throw scriptError(`${stepName} needs "do": "fault" and a "fault" such as {"type": "crash", "member": 1}`);
     }
-    const complete = parseFault(fault, where);
-    if ('process' in complete) checkProcess(complete, processes, members, where);
-    else if (!isTrace) checkMembers(complete, members + joiners.length, where);
-    return [{ atUs, fault: complete }];
+    const parsedFault = parseFault(fault, stepName);
+    if ('process' in parsedFault) checkProcess(parsedFault, processes, members, stepName);
+    else if (!isTrace) checkMembers(parsedFault, members + joinSteps.length, stepName);
+    return [{ atUs, fault: parsedFault }];
   });
   if (faults.length === 0) throw scriptError('it has no faults');
   return {
@@ -122,48 +122,48 @@ function parseClusterSize({ members = DEFAULT_MEMBER_COUNT }: Fields, isTrace: b
   throw scriptError(`"members" is ${JSON.stringify(members)}, and must be an integer from 1 to ${MAX_MEMBERS}`);
 }
 
-function parseFault(fault: Fields, where: string): AnyFault {
+function parseFault(fault: Fields, stepName: string): AnyFault {
   const { type } = fault;
-  if (typeof type !== 'string' || !Object.hasOwn(KINDS, type)) {
-    throw scriptError(`${where} has the fault ${JSON.stringify(type)}. There are ${Object.keys(KINDS).join(', ')}`);
+  if (typeof type !== 'string' || !Object.hasOwn(FAULT_DEFINITIONS, type)) {
+    throw scriptError(`${stepName} has the fault ${JSON.stringify(type)}. There are ${Object.keys(FAULT_DEFINITIONS).join(', ')}`);
   }
-  const complete = { ...fault };
-  const { fields } = KINDS[type] as (typeof KINDS)[string];
+  const parsedFault = { ...fault };
+  const { fields } = FAULT_DEFINITIONS[type] as (typeof FAULT_DEFINITIONS)[string];
   if ('process' in fault && !('process' in fields)) {
     throw scriptError(
-      `${where}, a ${type}, cannot name a process. Processes have ${Object.keys(PROCESS_FAULTS).join(', ')}`,
+      `${stepName}, a ${type}, cannot name a process. Processes have ${Object.keys(PROCESS_FAULTS).join(', ')}`,
     );
   }
   for (const [name, field] of Object.entries(fields)) {
     const { [name]: given = field.default } = fault;
     if (given === undefined && field.isOptional === true) continue;
-    complete[name] = field.read(given);
-    if (complete[name] === undefined) throw scriptError(`${where}, a ${type}, needs "${name}": ${field.text}`);
+    parsedFault[name] = field.read(given);
+    if (parsedFault[name] === undefined) throw scriptError(`${stepName}, a ${type}, needs "${name}": ${field.text}`);
   }
-  return complete as unknown as AnyFault;
+  return parsedFault as unknown as AnyFault;
 }
 
 /** A trace may name members that this cluster does not have. In a script that is an error. */
-function checkMembers(fault: Fault, members: number, where: string): void {
+function checkMembers(fault: Fault, members: number, stepName: string): void {
   const unknownMember = membersOf(fault).find((member) => member > members);
   if (unknownMember === undefined) return;
-  throw scriptError(`${where} names member ${unknownMember}, and there are only ${members}`);
+  throw scriptError(`${stepName} names member ${unknownMember}, and there are only ${members}`);
 }
 
 /** Processes connect only to the initial members. */
-function checkProcess(fault: ProcessFault, processes: number, members: number, where: string): void {
-  if (processes === 0) throw scriptError(`${where} breaks a process of a workload. Name the workload with --workload`);
+function checkProcess(fault: ProcessFault, processes: number, members: number, stepName: string): void {
+  if (processes === 0) throw scriptError(`${stepName} breaks a process of a workload. Name the workload with --workload`);
   if (fault.process > processes)
-    throw scriptError(`${where} names process ${fault.process}, and there are only ${processes}`);
+    throw scriptError(`${stepName} names process ${fault.process}, and there are only ${processes}`);
   const unknownMember = fault.type === 'cutOff' ? fault.members?.find((member) => member > members) : undefined;
   if (unknownMember !== undefined)
-    throw scriptError(`${where} names member ${unknownMember}, and processes reach only ${members}`);
+    throw scriptError(`${stepName} names member ${unknownMember}, and processes reach only ${members}`);
 }
 
 function isIntegerBetween(value: unknown, from: number, to: number): value is number {
   return Number.isSafeInteger(value) && (value as number) >= from && (value as number) <= to;
 }
 
-function scriptError(what: string): CommandError {
-  return new CommandError(ExitCode.unknown, `${what}.`);
+function scriptError(reason: string): CommandError {
+  return new CommandError(ExitCode.unknown, `${reason}.`);
 }

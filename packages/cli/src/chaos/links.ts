@@ -3,43 +3,43 @@ import type { NetworkConditions } from '@polder/core/simulation';
 import type { LinkFault } from '../cluster/member-http.ts';
 
 const MAX_DELAY_MS = 60_000;
-/** The same rule as `polder corrupt` sets. */
+/** The rule that makes a member send conflicting messages to its peers. `polder corrupt` sets the same rule. */
 const EQUIVOCATE: LinkFault = { peer: '*', direction: 'out', mode: 'lie', lie: 'equivocate' };
 
 /** Links as `[from, to]`. Members are numbers; the nodes of `polder maelstrom` are names. */
-export type LinkList<End extends number | string> = readonly (readonly [End, End])[];
+export type LinkList<Endpoint extends number | string> = readonly (readonly [Endpoint, Endpoint])[];
 
 /** Returns every link between the two groups, in both directions. */
-export function between<End extends number | string>(a: readonly End[], b: readonly End[]): LinkList<End> {
+export function linksBetween<Endpoint extends number | string>(a: readonly Endpoint[], b: readonly Endpoint[]): LinkList<Endpoint> {
   return a.flatMap((left) => b.flatMap((right) => [[left, right] as const, [right, left] as const]));
 }
 
 export class Links {
   /** Links that are cut, as `from>to`. */
-  readonly #cut = new Set<string>();
+  readonly #cutLinks = new Set<string>();
   #lossRate = 0;
   #delayMs = 0;
-  #byzantine: readonly number[] = [];
+  #byzantineIds: readonly number[] = [];
 
   cut(links: LinkList<number | string>): void {
-    for (const [from, to] of links) this.#cut.add(`${from}>${to}`);
+    for (const [from, to] of links) this.#cutLinks.add(`${from}>${to}`);
   }
 
   heal(): void {
-    this.#cut.clear();
+    this.#cutLinks.clear();
   }
 
   isCut(from: number | string, to: number | string): boolean {
-    return this.#cut.has(`${from}>${to}`);
+    return this.#cutLinks.has(`${from}>${to}`);
   }
 
   setByzantine(members: readonly number[]): void {
-    this.#byzantine = members;
+    this.#byzantineIds = members;
   }
 
   /** Ends packet loss, delays and Byzantine faults. */
   resetConditions(): void {
-    [this.#lossRate, this.#delayMs, this.#byzantine] = [0, 0, []];
+    [this.#lossRate, this.#delayMs, this.#byzantineIds] = [0, 0, []];
   }
 
   /**
@@ -53,8 +53,9 @@ export class Links {
   }
 
   /**
-   * Returns all link rules of a member. Rules are enforced by the receiver. A sender that enforced them might never
-   * learn that it may send again: after a start, a member rejects new rules until it has reached the leader.
+   * Returns all link rules of a member. Rules are enforced by the receiver, not the sender: a member that has just
+   * started accepts new rules only once it has reached the leader, so a rule that blocked its outgoing traffic might
+   * never be lifted.
    */
   rulesOf(member: number, members: readonly { readonly id: number; readonly name: string }[]): LinkFault[] {
     const peers = members.filter(({ id }) => id !== member);
@@ -62,7 +63,7 @@ export class Links {
       const fault = this.isCut(id, member) ? { mode: 'block' as const } : this.#degradation();
       return { peer, direction: 'in', ...fault };
     });
-    return this.#byzantine.includes(member) ? [...rules, EQUIVOCATE] : rules;
+    return this.#byzantineIds.includes(member) ? [...rules, EQUIVOCATE] : rules;
   }
 
   #degradation(): Pick<LinkFault, 'mode' | 'dropRate' | 'delayMs'> {

@@ -12,8 +12,8 @@ let clientPort: number;
 let member: Member;
 let failures: string[];
 let log: RevisionLog;
-let listening: Promise<void>;
-const ended = new AbortController();
+let listenerDone: Promise<void>;
+const stopController = new AbortController();
 
 /** Starts the member without a data directory, so a restart loses all its data. */
 async function start(): Promise<void> {
@@ -26,12 +26,12 @@ beforeEach(async () => {
   await start();
   failures = [];
   log = new RevisionLog(join(directory, 'revisions.jsonl'), failures);
-  listening = new MemberListener({ name: 'm1', url: `http://127.0.0.1:${clientPort}` }, log).listen(ended.signal);
+  listenerDone = new MemberListener({ name: 'm1', url: `http://127.0.0.1:${clientPort}` }, log).listen(stopController.signal);
 });
 
 afterEach(async () => {
-  ended.abort();
-  await listening;
+  stopController.abort();
+  await listenerDone;
   await member.close();
 });
 
@@ -47,8 +47,8 @@ test('receives every change, and detects a stale state after a restart', async (
     .poll(() => failures.join('\n'))
     .toMatch(/m1 accepts a watch at revision [12], after it had shown 5, so it/);
   await expect.poll(() => failures.join('\n')).toMatch(/m1 answers a read at revision 2, after it had shown 5\./);
-  ended.abort();
-  await listening;
+  stopController.abort();
+  await listenerDone;
   await log.close();
   expect(readFileSync(join(directory, 'revisions.jsonl'), 'utf8')).toContain('{"revision":5,"key":"a","value":null}');
 });

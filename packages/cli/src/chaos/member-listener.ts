@@ -20,7 +20,7 @@ const RETRY_MS = 50;
 const READ_EVERY_MS = 100;
 const READ_TIMEOUT_MS = 1_000;
 /** The lifetime of each watch that starts at the current revision. */
-const NEW_WATCH_MS = 1_000;
+const SHORT_WATCH_MS = 1_000;
 
 const ALL_KEYS = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) };
 const decoder = new TextDecoder();
@@ -49,24 +49,27 @@ export class MemberListener {
 
   async #listenTo(member: GrpcClient, signal: AbortSignal): Promise<void> {
     await this.#waitUntilServing(member, signal);
-    const ended = new AbortController();
-    const until = AbortSignal.any([signal, ended.signal]);
-    const clients = [
-      this.#resumeWatch(member, until),
-      this.#runShortWatches(member, until),
-      this.#runReads(member, until),
+    const stopController = new AbortController();
+    const stopSignal = AbortSignal.any([signal, stopController.signal]);
+    const tasks = [
+      this.#resumeWatch(member, stopSignal),
+      this.#runShortWatches(member, stopSignal),
+      this.#runReads(member, stopSignal),
     ].map((client) =>
       client
         .catch((error: unknown) => {
           if (!(error instanceof GrpcError)) throw error;
         })
-        .finally(() => ended.abort()),
+        .finally(() => stopController.abort()),
     );
-    await Promise.all(clients);
+    await Promise.all(tasks);
     await member.close();
   }
 
-  /** Waits until the member serves, and records how it caught up, which determines what its reads may return. */
+  /**
+   * Waits until the member serves. If it gave up catching up with its peers (`alone`), records that, because its reads
+   * may then be stale.
+   */
   async #waitUntilServing(member: GrpcClient, signal: AbortSignal): Promise<void> {
     while (!signal.aborted && !member.closed) {
       const status = await fetchStatus(this.#url.origin);
@@ -88,7 +91,7 @@ export class MemberListener {
         member,
         `${this.#name} new`,
         null,
-        AbortSignal.any([signal, AbortSignal.timeout(NEW_WATCH_MS)]),
+        AbortSignal.any([signal, AbortSignal.timeout(SHORT_WATCH_MS)]),
       );
     }
   }

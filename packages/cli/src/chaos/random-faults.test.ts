@@ -5,12 +5,12 @@ import { generateFaults } from './random-faults.ts';
 import { PROCESS_FAULTS } from './workload/process-faults.ts';
 
 test('generates the requested number of faults, of every kind, deterministically for a seed', () => {
-  const generated = generateFaults(5, 3, { faults: 200 });
-  expect(countFaults(generated)).toBe(200);
-  expect(generateFaults(5, 3, { faults: 200 })).toEqual(generated);
-  expect(generateFaults(6, 3, { faults: 200 })).not.toEqual(generated);
+  const script = generateFaults(5, 3, { faults: 200 });
+  expect(countFaults(script)).toBe(200);
+  expect(generateFaults(5, 3, { faults: 200 })).toEqual(script);
+  expect(generateFaults(6, 3, { faults: 200 })).not.toEqual(script);
   const types = new Set(
-    generated.faults.map(({ fault }) => (fault.type === 'crash' && fault.power ? 'power' : fault.type)),
+    script.faults.map(({ fault }) => (fault.type === 'crash' && fault.power ? 'power' : fault.type)),
   );
   expect([...types].sort()).toEqual([
     'clock',
@@ -30,24 +30,24 @@ test('generates the requested number of faults, of every kind, deterministically
     'weather',
     'wipe',
   ]);
-  expect(generated.faults.filter(({ fault }) => fault.type === 'join')).toHaveLength(1);
-  expect(generated.faults.every(({ fault }) => membersOf(fault as Fault).every((member) => member <= 3))).toBe(true);
+  expect(script.faults.filter(({ fault }) => fault.type === 'join')).toHaveLength(1);
+  expect(script.faults.every(({ fault }) => membersOf(fault as Fault).every((member) => member <= 3))).toBe(true);
 });
 
 test('heals everything after every ten faults, so that clients make progress', () => {
   const { faults } = generateFaults(7, 5, { faults: 40 });
-  const down = new Set<number>();
-  let [sinceHeal, repairs] = [0, 0];
+  const downMembers = new Set<number>();
+  let [faultsSinceHeal, repairs] = [0, 0];
   for (const { fault } of faults) {
-    if (fault.type === 'crash') down.add(fault.member);
-    if (fault.type === 'restart') down.delete(fault.member);
-    if (fault.type === 'restartAll') down.clear();
+    if (fault.type === 'crash') downMembers.add(fault.member);
+    if (fault.type === 'restart') downMembers.delete(fault.member);
+    if (fault.type === 'restartAll') downMembers.clear();
     if (fault.type === 'heal' && fault.all === true) {
-      expect([...down]).toEqual([]);
-      expect(sinceHeal).toBeLessThanOrEqual(10);
-      [sinceHeal, repairs] = [0, repairs + 1];
+      expect([...downMembers]).toEqual([]);
+      expect(faultsSinceHeal).toBeLessThanOrEqual(10);
+      [faultsSinceHeal, repairs] = [0, repairs + 1];
     }
-    sinceHeal += countFaults({ faults: [{ atUs: 0, fault }] });
+    faultsSinceHeal += countFaults({ faults: [{ atUs: 0, fault }] });
   }
   expect(repairs).toBe(3);
 });

@@ -21,7 +21,7 @@ import { endsFault } from '../simulate/fault-spans.ts';
 import { findDamageBlocker } from './damage.ts';
 import { countFaults, type FaultScript, isRepairStep, type TimedFault } from './fault-script.ts';
 import { SeededStream, StreamPurpose } from './seeded-stream.ts';
-import { CUTS, type ProcessFault } from './workload/process-faults.ts';
+import { CUT_MODES, type ProcessFault } from './workload/process-faults.ts';
 
 /** The average time from one fault to the next. Members need about two seconds to elect a leader. */
 const FAULT_INTERVAL_US = 1_000_000;
@@ -31,19 +31,19 @@ const FAULT_INTERVAL_US = 1_000_000;
  */
 const WORKLOAD_FAULT_INTERVAL_US = 8_000_000;
 /** With a workload, a full repair is followed by this long without faults, so that its check can verify liveness. */
-const WORKLOAD_CALM_US = 30_000_000;
+const WORKLOAD_FAULT_FREE_US = 30_000_000;
 /** The longest time between two faults of a process, and the longest fault. */
-const PROCESS_CALM_US = 20_000_000;
-const PROCESS_FAULT_US = 8_000_000;
+const MAX_PROCESS_FAULT_GAP_US = 20_000_000;
+const MAX_PROCESS_FAULT_US = 8_000_000;
 /** Half of the drift that the client's leases tolerate. */
 const PROCESS_DRIFT_PPM = 50_000;
 /** Kept small, because a job delayed by a fast clock holds up the end of the run for this long. */
 const PROCESS_JUMP_MS = 30_000;
 /** After this many faults everything is repaired, so that clients make progress. */
 const FAULTS_PER_ROUND = 10;
-/** Data is damaged early in each round, so that most of the other faults hit the member's repair. */
+/** Data is damaged early in each round, so that most of the other faults occur while the member repairs itself. */
 const FAULTS_BEFORE_DAMAGE = 2;
-/** The largest drift that leases tolerate. */
+/** The largest clock drift that the members' leases tolerate. */
 const DRIFT_PPM = 500;
 const JUMP_MS = 3_600_000;
 /** The simulated time for which faults are generated at first. It is doubled if that yields too few. */
@@ -58,42 +58,42 @@ class IdleParticipant implements Participant<Message> {
 }
 
 /** A number of faults, or a duration to fill with faults. */
-export type Amount = { readonly faults: number } | { readonly forMs: number };
+export type FaultBudget = { readonly faults: number } | { readonly forMs: number };
 
 type MemberFault = TimedFault & { readonly fault: Fault };
 
 /** Returns faults and the repairs between them. `processes` is the number of workload processes. */
-export function generateFaults(seed: number, members: number, amount: Amount, processes = 0): FaultScript {
+export function generateFaults(seed: number, members: number, budget: FaultBudget, processes = 0): FaultScript {
   const intervalUs = processes === 0 ? FAULT_INTERVAL_US : WORKLOAD_FAULT_INTERVAL_US;
-  const count = 'faults' in amount ? amount.faults : Math.ceil((amount.forMs * 1_000) / intervalUs);
-  let generated: MemberFault[] = [];
-  for (let faultPhaseUs = INITIAL_SPAN_US; countFaults({ faults: generated }) < count; faultPhaseUs *= 2) {
-    generated = insertRepairs(
+  const count = 'faults' in budget ? budget.faults : Math.ceil((budget.forMs * 1_000) / intervalUs);
+  let rawFaults: MemberFault[] = [];
+  for (let faultPhaseUs = INITIAL_SPAN_US; countFaults({ faults: rawFaults }) < count; faultPhaseUs *= 2) {
+    rawFaults = insertRepairs(
       generateMemberFaults(seed, members, faultPhaseUs),
       count,
       newDamageGenerator(seed, members),
     );
   }
   // Rescales the times, because some seeds generate faults five times as often as others.
-  const slowdown = (count * intervalUs) / (generated.at(-1)?.atUs ?? 1);
+  const slowdown = (count * intervalUs) / (rawFaults.at(-1)?.atUs ?? 1);
   const merged = [
-    ...generated.map(({ atUs, fault }) => ({ atUs: Math.round(atUs * slowdown), fault })),
+    ...rawFaults.map(({ atUs, fault }) => ({ atUs: Math.round(atUs * slowdown), fault })),
     ...generateProcessFaults(seed, members, processes, count * intervalUs),
   ].sort((a, b) => a.atUs - b.atUs);
-  const faults = processes === 0 ? merged : withCalmPeriods(merged);
+  const faults = processes === 0 ? merged : insertFaultFreePeriods(merged);
   let faultCount = 0;
   const last =
-    'faults' in amount
+    'faults' in budget
       ? faults.findIndex(({ fault }) => !isRepairStep(fault) && ++faultCount === count)
       : faults.length;
   return { members, faults: faults.slice(0, last + 1), slowdown: 1 };
 }
 
-function withCalmPeriods(faults: readonly TimedFault[]): TimedFault[] {
+function insertFaultFreePeriods(faults: readonly TimedFault[]): TimedFault[] {
   let delayUs = 0;
   return faults.map(({ atUs, fault }) => {
     const delayed = { atUs: atUs + delayUs, fault };
-    if (fault.type === 'heal' && fault.all === true) delayUs += WORKLOAD_CALM_US;
+    if (fault.type === 'heal' && fault.all === true) delayUs += WORKLOAD_FAULT_FREE_US;
     return delayed;
   });
 }
@@ -105,8 +105,8 @@ function generateProcessFaults(seed: number, members: number, processes: number,
   const ids = Array.from({ length: members }, (_, i) => i + 1);
   const faults: TimedFault[] = [];
   for (let process = 1; process <= processes; process++) {
-    for (let atUs = random.below(PROCESS_CALM_US); atUs < untilUs; atUs += random.below(PROCESS_CALM_US)) {
-      const [how, subset] = [random.pick(CUTS), random.shuffled(ids).slice(random.below(members))];
+    for (let atUs = random.below(MAX_PROCESS_FAULT_GAP_US); atUs < untilUs; atUs += random.below(MAX_PROCESS_FAULT_GAP_US)) {
+      const [how, subset] = [random.pick(CUT_MODES), random.shuffled(ids).slice(random.below(members))];
       const [fault, repair] = random.pick<readonly [ProcessFault, ProcessFault]>([
         [
           { type: 'killProcess', process },
@@ -135,7 +135,7 @@ function generateProcessFaults(seed: number, members: number, processes: number,
         ],
       ]);
       faults.push({ atUs, fault });
-      atUs += random.below(PROCESS_FAULT_US);
+      atUs += random.below(MAX_PROCESS_FAULT_US);
       faults.push({ atUs, fault: repair });
     }
   }
@@ -183,16 +183,16 @@ function newDamageGenerator(seed: number, members: number): () => Fault[] {
  * Keeps the first `count` faults that have an effect, and inserts a full repair after every few of them. One member is
  * damaged between two such repairs.
  */
-function insertRepairs(generated: readonly MemberFault[], count: number, damage: () => Fault[]): MemberFault[] {
+function insertRepairs(rawFaults: readonly MemberFault[], count: number, damage: () => Fault[]): MemberFault[] {
   const schedule: MemberFault[] = [];
-  const stopped = new Map<number, string>();
+  const haltedMembers = new Map<number, string>();
   let faultCount = 0;
-  const queue = generated.toReversed();
+  const queue = rawFaults.toReversed();
   for (let next = queue.pop(); next !== undefined; next = queue.pop()) {
     const { atUs, fault } = next;
     // At most one member joins, because each adds a process for the rest of the run.
     const isSecondJoin = fault.type === 'join' && schedule.some((earlier) => earlier.fault.type === 'join');
-    if (isSecondJoin || !trackEffect(fault, stopped)) continue;
+    if (isSecondJoin || !trackEffect(fault, haltedMembers)) continue;
     schedule.push({ atUs, fault });
     if (isRepair(fault)) continue;
     faultCount++;
@@ -204,14 +204,14 @@ function insertRepairs(generated: readonly MemberFault[], count: number, damage:
           .reverse(),
       );
     if (faultCount % FAULTS_PER_ROUND > 0) continue;
-    const ends: Fault[] = [
+    const repairs: Fault[] = [
       ...REVIVING_FAULTS.flatMap((type) =>
-        [...stopped].flatMap(([member, end]) => (end === type ? [{ type, member } as Fault] : [])),
+        [...haltedMembers].flatMap(([member, revival]) => (revival === type ? [{ type, member } as Fault] : [])),
       ),
       { type: 'heal', all: true },
     ];
-    schedule.push(...ends.map((repair) => ({ atUs, fault: repair })));
-    stopped.clear();
+    schedule.push(...repairs.map((repair) => ({ atUs, fault: repair })));
+    haltedMembers.clear();
   }
   return schedule;
 }
@@ -220,20 +220,20 @@ function insertRepairs(generated: readonly MemberFault[], count: number, damage:
 const REVIVING_FAULTS: readonly string[] = ['resume', 'restart'];
 
 /**
- * Whether the fault has any effect. Also updates `stopped`, which maps each halted member to the fault that revives it.
+ * Whether the fault has any effect. Also updates `haltedMembers`, which maps each halted member to the fault that revives it.
  */
-function trackEffect(fault: Fault, stopped: Map<number, string>): boolean {
+function trackEffect(fault: Fault, haltedMembers: Map<number, string>): boolean {
   const { until = fault.type } = FAULTS[fault.type];
   if (!('member' in fault)) {
-    for (const [member, end] of stopped) if (endsFault(fault, end, [member])) stopped.delete(member);
+    for (const [member, revival] of haltedMembers) if (endsFault(fault, revival, [member])) haltedMembers.delete(member);
     return fault.type !== 'partition' || fault.links.length > 0;
   }
-  if (fault.type === 'wipe') stopped.set(fault.member, 'restart');
-  const end = stopped.get(fault.member);
-  if (REVIVING_FAULTS.includes(fault.type)) return end === fault.type && stopped.delete(fault.member);
+  if (fault.type === 'wipe') haltedMembers.set(fault.member, 'restart');
+  const revival = haltedMembers.get(fault.member);
+  if (REVIVING_FAULTS.includes(fault.type)) return revival === fault.type && haltedMembers.delete(fault.member);
   if (!REVIVING_FAULTS.includes(until)) return true;
   // A member that is down cannot be paused.
-  if (end === until || end === 'restart') return false;
-  stopped.set(fault.member, until);
+  if (revival === until || revival === 'restart') return false;
+  haltedMembers.set(fault.member, until);
   return true;
 }

@@ -13,14 +13,14 @@ type ErrorStatus = readonly [code: number, message: string];
 
 const TIMEOUT_MS = 1_000;
 /** A gRPC frame with an empty message, in which every field has its default value. */
-const EMPTY = Buffer.alloc(5);
+const EMPTY_FRAME = Buffer.alloc(5);
 const AMBIGUOUS_ERRORS: readonly ErrorStatus[] = [
   [14, 'connection lost'],
   [4, 'no answer'],
   [2, 'no code that anybody knows'],
 ];
-const INVALID: ErrorStatus = [3, 'etcdserver: key is not provided'];
-const LEADERLESS: ErrorStatus = [14, 'etcdserver: no leader'];
+const INVALID_ARGUMENT: ErrorStatus = [3, 'etcdserver: key is not provided'];
+const NO_LEADER: ErrorStatus = [14, 'etcdserver: no leader'];
 
 let server: Http2Server;
 let url: string;
@@ -29,22 +29,22 @@ let unreachableUrl: string;
 /** The errors that the member returns for the next requests. Later requests succeed. */
 let errorStatuses: ErrorStatus[];
 /** Number of requests that the member has received. */
-let calls: number;
+let requestCount: number;
 
 beforeEach(async () => {
   errorStatuses = [];
-  calls = 0;
-  const opened = new Set<Http2Session | undefined>();
+  requestCount = 0;
+  const seenSessions = new Set<Http2Session | undefined>();
   server = createServer();
   server.on('stream', (stream, { ':path': path }) => {
     // A client first sends requests of its own: a member list and a check of its read permission.
-    const isSetupRequest = path === '/etcdserverpb.Cluster/MemberList' || !opened.has(stream.session);
-    if (path !== '/etcdserverpb.Cluster/MemberList') opened.add(stream.session);
-    if (!isSetupRequest) calls++;
+    const isSetupRequest = path === '/etcdserverpb.Cluster/MemberList' || !seenSessions.has(stream.session);
+    if (path !== '/etcdserverpb.Cluster/MemberList') seenSessions.add(stream.session);
+    if (!isSetupRequest) requestCount++;
     const [code, message] = (isSetupRequest ? undefined : errorStatuses.shift()) ?? [0, ''];
     stream.respond({ ':status': 200, 'content-type': 'application/grpc' }, { waitForTrailers: true });
     stream.on('wantTrailers', () => stream.sendTrailers({ 'grpc-status': String(code), 'grpc-message': message }));
-    stream.end(code === 0 ? EMPTY : undefined);
+    stream.end(code === 0 ? EMPTY_FRAME : undefined);
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');
   url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
@@ -58,7 +58,7 @@ function alwaysFailWith(status: ErrorStatus): void {
   errorStatuses = Array.from({ length: 1_000 }, () => status);
 }
 
-async function outcome(f: 'read' | 'write' | 'cas', target = url): Promise<OperationOutcome['type']> {
+async function runOperation(f: 'read' | 'write' | 'cas', target = url): Promise<OperationOutcome['type']> {
   const client = new RecordedClient(new Recorder());
   const member = clientFor([target]);
   const operate = {
@@ -66,68 +66,68 @@ async function outcome(f: 'read' | 'write' | 'cas', target = url): Promise<Opera
     write: () => client.write(member, 'a', '1', TIMEOUT_MS),
     cas: () => client.cas(member, 'a', '1', '2', TIMEOUT_MS),
   };
-  const found = await operate[f]();
+  const result = await operate[f]();
   member.close();
-  return found.type;
+  return result.type;
 }
 
-function command(type: 'read' | 'write', ...urls: readonly string[]): Promise<unknown> {
+function runCommand(type: 'read' | 'write', ...urls: readonly string[]): Promise<unknown> {
   const members = urls.map((each) => ({ name: 'm', url: each, pid: null }));
-  const located: LocatedCluster = { local: null, members };
+  const cluster: LocatedCluster = { local: null, members };
   const key = { key: Buffer.from('a') };
-  return callCluster(located, type, type === 'read' ? 'range' : 'put', key, { timeoutMs: TIMEOUT_MS });
+  return callCluster(cluster, type, type === 'read' ? 'range' : 'put', key, { timeoutMs: TIMEOUT_MS });
 }
 
 test('a write with a timeout, a lost connection or an unrecognized error is unknown, not failed (R23)', async () => {
   for (const status of AMBIGUOUS_ERRORS) {
     errorStatuses = [status, status, status];
-    expect(await outcome('write')).toBe('info');
-    expect(await outcome('cas')).toBe('info');
+    expect(await runOperation('write')).toBe('info');
+    expect(await runOperation('cas')).toBe('info');
     const message = expect.stringContaining('The write may have been applied') as string;
-    await expect(command('write', url)).rejects.toMatchObject({ exitCode: ExitCode.unknown, message });
+    await expect(runCommand('write', url)).rejects.toMatchObject({ exitCode: ExitCode.unknown, message });
   }
 });
 
 test('a write without a leader is retried, fails definitely, and says what the cluster needs', async () => {
-  alwaysFailWith(LEADERLESS);
-  expect(await outcome('write')).toBe('fail');
-  expect(calls).toBeGreaterThan(1);
+  alwaysFailWith(NO_LEADER);
+  expect(await runOperation('write')).toBe('fail');
+  expect(requestCount).toBeGreaterThan(1);
   const message = expect.stringMatching(/^No leader, so nothing was written. More than half/) as string;
-  await expect(command('write', url)).rejects.toMatchObject({ exitCode: ExitCode.failure, message });
+  await expect(runCommand('write', url)).rejects.toMatchObject({ exitCode: ExitCode.failure, message });
 });
 
 test('reports the rejection of one member rather than a failure to connect to another', async () => {
-  alwaysFailWith(LEADERLESS);
+  alwaysFailWith(NO_LEADER);
   const message = expect.stringMatching(/^No leader/) as string;
-  await expect(command('write', url, unreachableUrl)).rejects.toMatchObject({ exitCode: ExitCode.failure, message });
+  await expect(runCommand('write', url, unreachableUrl)).rejects.toMatchObject({ exitCode: ExitCode.failure, message });
 });
 
 test('a write to a full store says how to free space', async () => {
   errorStatuses = [[8, 'etcdserver: mvcc: database space exceeded']];
-  await expect(command('write', url)).rejects.toThrow(/nothing was written. Delete keys \(polder del .*polder compact/);
+  await expect(runCommand('write', url)).rejects.toThrow(/nothing was written. Delete keys \(polder del .*polder compact/);
 });
 
 test('a read of a revision that does not exist yet says what to do', async () => {
   errorStatuses = [[11, 'etcdserver: mvcc: required revision is a future revision']];
-  await expect(command('read', url)).rejects.toThrow('not reached that revision yet. Choose an earlier one');
+  await expect(runCommand('read', url)).rejects.toThrow('not reached that revision yet. Choose an earlier one');
 });
 
 test('a write that was never sent, or that was rejected, has failed', async () => {
-  expect(await outcome('write', unreachableUrl)).toBe('fail');
-  errorStatuses = [INVALID, INVALID];
-  expect(await outcome('write')).toBe('fail');
-  await expect(command('write', url)).rejects.toMatchObject({ exitCode: ExitCode.failure, message: INVALID[1] });
+  expect(await runOperation('write', unreachableUrl)).toBe('fail');
+  errorStatuses = [INVALID_ARGUMENT, INVALID_ARGUMENT];
+  expect(await runOperation('write')).toBe('fail');
+  await expect(runCommand('write', url)).rejects.toMatchObject({ exitCode: ExitCode.failure, message: INVALID_ARGUMENT[1] });
 });
 
 test('once a request was sent, only reads are retried (R23)', async () => {
   const [unavailable] = AMBIGUOUS_ERRORS as [ErrorStatus];
   errorStatuses = [unavailable];
-  expect(await outcome('read')).toBe('ok');
-  expect(calls).toBe(2);
+  expect(await runOperation('read')).toBe('ok');
+  expect(requestCount).toBe(2);
   errorStatuses = [unavailable];
-  expect(await outcome('write')).toBe('info');
-  expect(calls).toBe(3);
-  errorStatuses = [INVALID];
-  expect(await outcome('read')).toBe('fail');
-  expect(calls).toBe(4);
+  expect(await runOperation('write')).toBe('info');
+  expect(requestCount).toBe(3);
+  errorStatuses = [INVALID_ARGUMENT];
+  expect(await runOperation('read')).toBe('fail');
+  expect(requestCount).toBe(4);
 });

@@ -62,9 +62,9 @@ export class RecordedClient {
     });
   }
 
-  cas(member: EtcdClient, key: string, old: string, next: string, timeoutMs: number): Promise<OperationOutcome> {
-    return this.#record('cas', key, [old, next], async () => {
-      const request = compareAndSet(encoder.encode(key), this.#encodeValue(old), this.#encodeValue(next));
+  cas(member: EtcdClient, key: string, expected: string, next: string, timeoutMs: number): Promise<OperationOutcome> {
+    return this.#record('cas', key, [expected, next], async () => {
+      const request = compareAndSet(encoder.encode(key), this.#encodeValue(expected), this.#encodeValue(next));
       const { header, succeeded } = await member.call('write', 'txn', request, { timeout: timeoutMs });
       if (!succeeded) return { type: 'fail', failure: null };
       return { type: 'ok', value: next, written: { key, value: next, revision: Number(header?.revision) } };
@@ -105,7 +105,7 @@ export function failureToOutcome(failure: ClientError): OperationOutcome {
 /** Writes `next` if the key's value is `expected`. */
 function compareAndSet(key: Uint8Array, expected: Uint8Array, next: Uint8Array): rpc.TxnRequest {
   const { Compare_CompareResult: result, Compare_CompareTarget: target } = rpc;
-  const isExpected = messageOf(rpc.Compare, {
+  const comparison = messageOf(rpc.Compare, {
     result: result.EQUAL,
     target: target.VALUE,
     key,
@@ -114,7 +114,7 @@ function compareAndSet(key: Uint8Array, expected: Uint8Array, next: Uint8Array):
   const put: rpc.RequestOp = {
     request: { $case: 'requestPut', value: messageOf(rpc.PutRequest, { key, value: next }) },
   };
-  return { compare: [isExpected], success: [put], failure: [] };
+  return { compare: [comparison], success: [put], failure: [] };
 }
 
 export type OperationKind = HistoryEvent['f'];
@@ -129,7 +129,10 @@ export class Recorder {
     return this.#events;
   }
 
-  /** A process runs one operation at a time. It is not used again after an unknown outcome. */
+  /**
+   * Returns the ID of a new logical client (a "process" in Jepsen's terms). It runs one operation at a time, and is
+   * retired after an unknown outcome.
+   */
   newProcess(): number {
     return this.#processCount++;
   }

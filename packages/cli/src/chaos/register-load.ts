@@ -1,4 +1,7 @@
-/** The default load of `polder chaos`: clients in this process that read and write, and a listener at each member. */
+/**
+ * The default load of `polder chaos`: clients in this process that read and write, and a `MemberListener` that watches
+ * each member.
+ */
 import { join } from 'node:path';
 import { messageOf } from '../exit-code.ts';
 import { plural } from '../simulate/duration.ts';
@@ -19,7 +22,7 @@ export class RegisterLoad implements Load {
   readonly #revisions: RevisionLog;
   readonly #listeners: Promise<void>[] = [];
   /** Aborted to stop the listeners. */
-  readonly #ended = new AbortController();
+  readonly #stopController = new AbortController();
   #clients: Clients | null = null;
   #successes = 0;
   /** Number of history events already counted in `#successes`. */
@@ -44,7 +47,7 @@ export class RegisterLoad implements Load {
   }
 
   onJoining(member: ChaosMember): void {
-    this.#listeners.push(new MemberListener(member, this.#revisions).listen(this.#ended.signal));
+    this.#listeners.push(new MemberListener(member, this.#revisions).listen(this.#stopController.signal));
   }
 
   async settle(): Promise<void> {
@@ -63,7 +66,7 @@ export class RegisterLoad implements Load {
 
   async stop(): Promise<void> {
     await this.settle();
-    this.#ended.abort();
+    this.#stopController.abort();
     await Promise.all(this.#listeners);
     await this.#revisions.close();
   }
@@ -77,8 +80,8 @@ export class RegisterLoad implements Load {
     if (signal.aborted) return;
     say(`reading ${plural(clients.keys.size, 'key')}`);
     try {
-      const lost = await clients.lostWrites();
-      failures.push(...lost.map((each) => `an acknowledged write is lost: ${each}`));
+      const lostWrites = await clients.lostWrites();
+      failures.push(...lostWrites.map((each) => `an acknowledged write is lost: ${each}`));
     } catch (error) {
       failures.push(messageOf(error));
     }
@@ -87,13 +90,13 @@ export class RegisterLoad implements Load {
   /** Every watch must deliver every event, including those from while its member was down. */
   async #waitForWatches({ members }: ChaosCluster): Promise<void> {
     const { signal, failures } = this.#context;
-    const last = Math.max(...members.map(({ name }) => this.#revisions.newest(name)));
-    const laggingMembers = (): ChaosMember[] => members.filter(({ name }) => this.#revisions.next(name) <= last);
+    const lastRevision = Math.max(...members.map(({ name }) => this.#revisions.newest(name)));
+    const laggingMembers = (): ChaosMember[] => members.filter(({ name }) => this.#revisions.next(name) <= lastRevision);
     await pollUntil(() => laggingMembers().length === 0, { limitMs: WATCH_LIMIT_MS, signal });
     if (signal.aborted) return;
     for (const { name } of laggingMembers()) {
       const next = this.#revisions.next(name);
-      failures.push(`${name} has not delivered revision ${next} to its watch, although the store has reached ${last}.`);
+      failures.push(`${name} has not delivered revision ${next} to its watch, although the store has reached ${lastRevision}.`);
     }
   }
 }

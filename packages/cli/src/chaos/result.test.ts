@@ -1,12 +1,12 @@
 import type { HistoryEvent } from '@polder/core/checkers';
 import { expect, test } from 'vitest';
 import type { ChaosRecord } from './chaos-run.ts';
-import { checkRun, resultJson, resultText, toExitCode } from './result.ts';
+import { checkRun, formatResultJson, formatResultText, toExitCode } from './result.ts';
 
 /**
- * Builds a sequential history with enough writes, reads and compare-and-sets. `last` is the result of the last read.
+ * Builds a sequential history with enough writes, reads and compare-and-sets. `lastRead` is the result of the last read.
  */
-function buildHistory(last: string): HistoryEvent[] {
+function buildHistory(lastRead: string): HistoryEvent[] {
   const events: HistoryEvent[] = [];
   const add = (f: 'read' | 'write' | 'cas', input: unknown, output: unknown): void => {
     for (const [type, value] of [
@@ -19,12 +19,12 @@ function buildHistory(last: string): HistoryEvent[] {
   for (let i = 0; i < 200; i++) {
     add('write', `v${i}`, `v${i}`);
     add('cas', [`v${i}`, `w${i}`], [`v${i}`, `w${i}`]);
-    add('read', null, i === 199 ? last : `w${i}`);
+    add('read', null, i === 199 ? lastRead : `w${i}`);
   }
   return events;
 }
 
-const record = (changes: Partial<Extract<ChaosRecord, { history: unknown }>>): ChaosRecord => ({
+const createRecord = (changes: Partial<Extract<ChaosRecord, { history: unknown }>>): ChaosRecord => ({
   history: buildHistory('w199'),
   faultTimes: [
     { atUs: 1, fault: { type: 'crash', member: 1, power: true } },
@@ -41,23 +41,23 @@ const record = (changes: Partial<Extract<ChaosRecord, { history: unknown }>>): C
 
 test.each([
   ['a clean run', {}, 0, 'No write was lost'],
-  ['an answer that no order explains', { history: buildHistory('v3') }, 1, 'NOT linearizable'],
-  ['a member that stopped by itself', { failures: ['m2 exited unexpectedly.'] }, 1, 'm2 exited unexpectedly.'],
+  ['a non-linearizable read', { history: buildHistory('v3') }, 1, 'NOT linearizable'],
+  ['an unexpected member exit', { failures: ['m2 exited unexpectedly.'] }, 1, 'm2 exited unexpectedly.'],
   ['an interrupted run', { interrupted: true }, 2, 'Interrupted, with no violation so far'],
   [
-    'a run in which clients got nearly no answers (D5)',
+    'a run in which almost no operation succeeded (D5)',
     { history: buildHistory('w199').slice(0, 60) },
     2,
     'Inconclusive',
   ],
 ] as const)('%s determines the exit code', (_, changes, code, message) => {
-  const result = checkRun(record(changes));
-  expect(resultText(result)).toContain(message);
+  const result = checkRun(createRecord(changes));
+  expect(formatResultText(result)).toContain(message);
   expect(toExitCode(result)).toBe(code);
-  expect(JSON.parse(resultJson(result, {}))).toMatchObject({ faults: { 'power cut': 1 }, revisions: 400 });
+  expect(JSON.parse(formatResultJson(result, {}))).toMatchObject({ faults: { 'power cut': 1 }, revisions: 400 });
 });
 
 test('reports which faults of a trace were skipped', () => {
-  const text = resultText(checkRun(record({ leftOut: { 'rot (the files of real members have other contents)': 3 } })));
+  const text = formatResultText(checkRun(createRecord({ leftOut: { 'rot (the files of real members have other contents)': 3 } })));
   expect(text).toContain('skipped 3 rot (the files of real members have other contents)');
 });

@@ -64,24 +64,24 @@ export function toExitCode({ failures, load, interrupted }: ChaosResult): ExitCo
   return load.result === 'unknown' || interrupted ? ExitCode.unknown : ExitCode.ok;
 }
 
-export function resultText(result: ChaosResult): string {
+export function formatResultText(result: ChaosResult): string {
   const { faults, leftOut, failures, load } = result;
   const total = Object.values(faults).reduce((sum, count) => sum + count, 0);
   const list = Object.entries(faults).map(([type, count]) => `${type} ${grouped(count)}`);
   return [
-    `${headline(result)} after ${plural(total, 'fault')}${total === 0 ? '' : `: ${list.join(', ')}`}`,
-    ...Object.entries(leftOut).map(([what, count]) => `  skipped ${grouped(count)} ${what}`),
+    `${formatHeadline(result)} after ${plural(total, 'fault')}${total === 0 ? '' : `: ${list.join(', ')}`}`,
+    ...Object.entries(leftOut).map(([reason, count]) => `  skipped ${grouped(count)} ${reason}`),
     ...[...load.lines, ...failures].map((line) => `  ${line}`),
   ].join('\n');
 }
 
-export function resultJson(result: ChaosResult, files: Readonly<Record<string, string>>): string {
+export function formatResultJson(result: ChaosResult, files: Readonly<Record<string, string>>): string {
   const { load, ...rest } = result;
   const outcome = ['valid', 'invalid', 'unknown'][toExitCode(result)];
   return JSON.stringify({ outcome, ...rest, ...load.json, files });
 }
 
-function headline(result: ChaosResult): string {
+function formatHeadline(result: ChaosResult): string {
   switch (toExitCode(result)) {
     case ExitCode.ok:
       return result.load.successHeadline;

@@ -10,11 +10,11 @@ export class RevisionLog extends ToldRevisions {
 
   /** The first violations are appended to `failures`. */
   constructor(path: string, failures: string[]) {
-    const found = new Set<string>();
+    const seenMessages = new Set<string>();
     super((_, message) => {
-      if (found.size > MAX_FAILURES || found.size === found.add(message).size) return;
+      if (seenMessages.size > MAX_FAILURES || seenMessages.size === seenMessages.add(message).size) return;
       failures.push(
-        found.size > MAX_FAILURES ? `Further violations are omitted. ${path} has all responses.` : `${message}.`,
+        seenMessages.size > MAX_FAILURES ? `Further violations are omitted. ${path} has all responses.` : `${message}.`,
       );
     });
     // A write error only loses this log; the check continues.

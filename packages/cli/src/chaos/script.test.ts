@@ -2,29 +2,29 @@ import { expect, test } from 'vitest';
 import { pollUntil, runScript, type Step } from './script.ts';
 
 const HOUR_MS = 3_600_000;
-const failing: Step<string> = { description: 'fail', expects: () => Promise.reject(new Error('it did not follow')) };
+const failingStep: Step<string> = { description: 'fail', expects: () => Promise.reject(new Error('it did not follow')) };
 const step = (fault: string, afterMs = 0): Step<string> => ({ description: fault, afterMs, do: () => [fault] });
 
 test('injects a step’s faults before awaiting its expectation, and continues after a failed step', async () => {
-  const seen: string[] = [];
+  const calls: string[] = [];
   const steps = [
-    { description: 'cut', do: async () => ['a', 'b'], expects: async () => `after ${seen.join()}` },
-    failing,
+    { description: 'cut', do: async () => ['a', 'b'], expects: async () => `after ${calls.join()}` },
+    failingStep,
     step('c'),
   ];
   await runScript(steps, {
-    apply: (fault) => seen.push(fault),
-    onStep: (description, { isOk, text }) => seen.push(`${description} ${isOk} ${text}`),
+    apply: (fault) => calls.push(fault),
+    onStep: (description, { isOk, text }) => calls.push(`${description} ${isOk} ${text}`),
   });
-  expect(seen).toEqual(['a', 'b', 'cut true after a,b', 'fail false it did not follow', 'c', 'c true ']);
+  expect(calls).toEqual(['a', 'b', 'cut true after a,b', 'fail false it did not follow', 'c', 'c true ']);
 });
 
 test('a failed step ends the script if there is no onStep callback', async () => {
-  const seen: string[] = [];
-  await expect(runScript([failing, step('a')], { apply: (fault) => seen.push(fault) })).rejects.toThrow(
+  const calls: string[] = [];
+  await expect(runScript([failingStep, step('a')], { apply: (fault) => calls.push(fault) })).rejects.toThrow(
     'did not follow',
   );
-  expect(seen).toEqual([]);
+  expect(calls).toEqual([]);
 });
 
 test('skips the remaining steps after its time limit or an abort', async () => {

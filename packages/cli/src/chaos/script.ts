@@ -1,6 +1,6 @@
 /**
- * Runs fault scripts against real processes, for `polder chaos`, the tour and the partitions of `polder maelstrom`.
- * Each supplies a `ScriptTarget`, which injects the faults.
+ * Runs fault scripts against real processes. It is used by `polder chaos`, `polder tour` and `polder maelstrom`, each
+ * of which supplies a `ScriptTarget` that injects the faults.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 
@@ -11,7 +11,7 @@ const POLL_MS = 50;
 export interface Step<Fault> {
   /** A human-readable description of the step. */
   readonly description: string;
-  /** Delay after the previous step, in addition to the time that its `expects` took. Default: 0. */
+  /** Delay after the previous step has finished waiting for its expected outcome. Default: 0. */
   readonly afterMs?: number;
   /**
    * Returns the faults to inject, all concurrently. It may inspect the cluster first, for example to find the leader.
@@ -37,18 +37,18 @@ export interface ScriptTarget<Fault> {
   readonly signal?: AbortSignal;
 }
 
-/** Returns the number of steps that were played. */
+/** Returns the number of steps that were run. */
 export async function runScript<Fault>(steps: Iterable<Step<Fault>>, target: ScriptTarget<Fault>): Promise<number> {
   const { apply, onStep, forMs = Number.POSITIVE_INFINITY, signal } = target;
   let dueMs = performance.now();
   const endMs = dueMs + forMs;
-  let played = 0;
+  let stepCount = 0;
   for (const step of steps) {
     dueMs += step.afterMs ?? 0;
     const remainingMs = Math.min(dueMs, endMs) - performance.now();
     if (remainingMs > 0) await sleep(remainingMs, undefined, { signal }).catch(() => undefined);
     if (signal?.aborted === true || dueMs >= endMs) break;
-    played++;
+    stepCount++;
     const startedMs = performance.now();
     let [isOk, text] = [true, ''];
     try {
@@ -62,7 +62,7 @@ export async function runScript<Fault>(steps: Iterable<Step<Fault>>, target: Scr
     if (step.expects !== undefined) dueMs += tookMs;
     onStep?.(step.description, { isOk, text, tookMs });
   }
-  return played;
+  return stepCount;
 }
 
 interface Limits {
@@ -81,8 +81,8 @@ export async function pollUntil<T>(
 ): Promise<T | null> {
   const deadlineMs = performance.now() + limitMs;
   for (;;) {
-    const found = await probe();
-    if (found !== null && found !== false) return found;
+    const result = await probe();
+    if (result !== null && result !== false) return result;
     if (performance.now() > deadlineMs || signal?.aborted === true) return null;
     await sleep(POLL_MS);
   }
@@ -93,7 +93,7 @@ export async function expectEventually<T>(
   probe: Parameters<typeof pollUntil<T>>[0],
   describeFailure: () => string,
 ): Promise<T> {
-  const found = await pollUntil(probe);
-  if (found === null) throw new Error(`after ${LIMIT_MS / 1_000} s, ${describeFailure()}`);
-  return found;
+  const result = await pollUntil(probe);
+  if (result === null) throw new Error(`after ${LIMIT_MS / 1_000} s, ${describeFailure()}`);
+  return result;
 }

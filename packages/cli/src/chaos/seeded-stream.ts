@@ -43,10 +43,10 @@ export class SeededStream {
   }
 
   shuffled<T>(items: readonly T[]): T[] {
-    const rest = [...items];
-    const order: T[] = [];
-    while (rest.length > 0) order.push(...rest.splice(this.below(rest.length), 1));
-    return order;
+    const remaining = [...items];
+    const result: T[] = [];
+    while (remaining.length > 0) result.push(...remaining.splice(this.below(remaining.length), 1));
+    return result;
   }
 
   #next(): number {

@@ -1,11 +1,12 @@
 /**
- * Records the run as an event log with vector clocks, which the lab draws and `polder trace` queries. The lane `faults`
- * is this process. It receives an event when a member starts serving or becomes leader.
+ * Records the run as an event log with vector clocks, which `polder lab` can draw and `polder trace` can query. Each
+ * member has a lane in the log. The lane `faults` stands for this process, and receives an event when a member starts
+ * serving or becomes leader.
  */
 import { EventRecorder, type LoggedEvent, VectorClock, writeShiViz } from '@polder/core/clocks';
 
-const FAULTS = 'faults';
-const CLIENTS = 'clients';
+const FAULTS_LANE = 'faults';
+const CLIENTS_LANE = 'clients';
 /** Shorter gaps between successful operations do not count as an outage. */
 const OUTAGE_MS = 1_000;
 const POLL_MS = 200;
@@ -27,12 +28,12 @@ export class Timeline {
 
   /** `member` is the target of the fault, if it has exactly one. */
   fault(text: string, member?: string): void {
-    const { clock } = this.#lane(FAULTS).receive(this.#receivedClock, `${this.now}: ${text}`);
-    if (member !== undefined) this.#lane(member).receive(clock, `${this.now}: ${text}`);
+    const { clock } = this.#getLane(FAULTS_LANE).receive(this.#receivedClock, `${this.now}: ${text}`);
+    if (member !== undefined) this.#getLane(member).receive(clock, `${this.now}: ${text}`);
   }
 
   member(name: string, text: string): void {
-    this.#mergeClock(this.#lane(name).send(`${this.now}: ${text}`));
+    this.#mergeClock(this.#getLane(name).send(`${this.now}: ${text}`));
   }
 
   /**
@@ -40,16 +41,16 @@ export class Timeline {
    * operations so far.
    */
   watchClients(successes: () => number, signal: AbortSignal): void {
-    let [seen, lastMs, isOutage] = [successes(), performance.now(), false];
+    let [lastCount, lastMs, isOutage] = [successes(), performance.now(), false];
     const timer = setInterval(() => {
       const [count, nowMs] = [successes(), performance.now()];
       const gapMs = nowMs - lastMs;
-      if (count > seen) {
-        if (isOutage) this.#onClients(`get answers again, after ${(gapMs / 1_000).toFixed(1)} s`);
-        [seen, lastMs, isOutage] = [count, nowMs, false];
+      if (count > lastCount) {
+        if (isOutage) this.#recordClientEvent(`get answers again, after ${(gapMs / 1_000).toFixed(1)} s`);
+        [lastCount, lastMs, isOutage] = [count, nowMs, false];
       } else if (!isOutage && gapMs > OUTAGE_MS) {
         isOutage = true;
-        this.#onClients('get no answers');
+        this.#recordClientEvent('get no answers');
       }
     }, POLL_MS);
     signal.addEventListener('abort', () => clearInterval(timer), { once: true });
@@ -60,17 +61,17 @@ export class Timeline {
   }
 
   /** The clients run in this process, so their events are causally after the faults injected so far. */
-  #onClients(text: string): void {
-    this.#mergeClock(this.#lane(CLIENTS).receive(this.#lane(FAULTS).clock, `${this.now}: ${text}`));
+  #recordClientEvent(text: string): void {
+    this.#mergeClock(this.#getLane(CLIENTS_LANE).receive(this.#getLane(FAULTS_LANE).clock, `${this.now}: ${text}`));
   }
 
   #mergeClock({ clock }: LoggedEvent): void {
     this.#receivedClock = this.#receivedClock.merge(clock);
   }
 
-  #lane(name: string): EventRecorder {
-    const known = this.#lanes.get(name);
-    if (known !== undefined) return known;
+  #getLane(name: string): EventRecorder {
+    const existing = this.#lanes.get(name);
+    if (existing !== undefined) return existing;
     const recorder = new EventRecorder({ process: name, sink: (event) => this.#events.push(event) });
     this.#lanes.set(name, recorder);
     return recorder;

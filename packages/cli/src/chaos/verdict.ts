@@ -4,8 +4,8 @@ import { checkLinearizable, type HistoryEvent, type KvVerdict, type Verdict } fr
 export const MINIMUM_OK = { read: 200, write: 200, cas: 20 } as const;
 
 export function hasEnoughSuccesses(history: readonly HistoryEvent[]): boolean {
-  const count = (wanted: string): number => history.filter(({ type, f }) => type === 'ok' && f === wanted).length;
-  return Object.entries(MINIMUM_OK).every(([f, minimum]) => count(f) >= minimum);
+  const countSuccesses = (operation: string): number => history.filter(({ type, f }) => type === 'ok' && f === operation).length;
+  return Object.entries(MINIMUM_OK).every(([f, minimum]) => countSuccesses(f) >= minimum);
 }
 
 export interface TourVerdict {
@@ -20,14 +20,14 @@ export function checkHistory(
 ): TourVerdict {
   const verdict = checkLinearizable(history);
   const lines = [...formatCounts(verdict), formatResult(verdict)];
-  let enough = true;
+  let hasEnough = true;
   for (const f of ['read', 'write', 'cas'] as const) {
     const ok = verdict.operations[f]?.ok ?? 0;
     if (ok >= minimum[f]) continue;
-    enough = false;
+    hasEnough = false;
     lines.push(`too few operations: ${ok} successful ${f}s, at least ${minimum[f]} are needed`);
   }
-  return { passed: verdict.result === 'valid' && enough, lines };
+  return { passed: verdict.result === 'valid' && hasEnough, lines };
 }
 
 export function formatCounts(verdict: Pick<Verdict, 'operations'> & { readonly keys?: number }): string[] {

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { between } from '../chaos/links.ts';
+import { linksBetween } from '../chaos/links.ts';
 import { SeededStream, StreamPurpose } from '../chaos/seeded-stream.ts';
 import { Journal, LATENCY_DISTRIBUTIONS, Network, randomPartition, ringPartition, sampleLatencyMs } from './network.ts';
 import type { Message } from './protocol.ts';
@@ -39,7 +39,7 @@ test('messages between servers have latency, messages of clients have none', () 
 test('a partition drops messages between nodes that would arrive during it, and the journal counts them', () => {
   const { network: net, journal, arrived, pass: deliverDelayed } = createNetwork(100);
   net.send(message('n1', 'n2'));
-  net.links.cut(between(['n1'], ['n2']));
+  net.links.cut(linksBetween(['n1'], ['n2']));
   deliverDelayed();
   net.send(message('n2', 'lin-kv'));
   net.send(message('n2', 'n1'));
@@ -58,7 +58,7 @@ test("a client's request that a node forwards has latency, and does not cross a 
   net.send(message('c1', 'n1'), 'n2');
   expect(arrived).toEqual([]);
   deliverDelayed();
-  net.links.cut(between(['n1'], ['n2']));
+  net.links.cut(linksBetween(['n1'], ['n2']));
   net.send(message('c1', 'n1'), 'n2');
   deliverDelayed();
   expect(arrived).toEqual(['c1 to n1']);

@@ -1,5 +1,5 @@
 /** The network between nodes, clients and services: its latency, its partitions, and the count of its messages. */
-import { between, type LinkList, Links } from '../chaos/links.ts';
+import { linksBetween, type LinkList, Links } from '../chaos/links.ts';
 import type { Step } from '../chaos/script.ts';
 import type { SeededStream } from '../chaos/seeded-stream.ts';
 import { isClient, type Message } from './protocol.ts';
@@ -173,7 +173,7 @@ export function randomPartition(nodes: readonly string[], stream: SeededStream):
   if (kind === 2) return ringPartition(order);
   const size = kind === 0 ? 1 : Math.floor(order.length / 2);
   const [smaller, larger] = [order.slice(0, size), order.slice(size)];
-  return { description: `${smaller.join(',')} | ${larger.join(',')}`, links: between(smaller, larger) };
+  return { description: `${smaller.join(',')} | ${larger.join(',')}`, links: linksBetween(smaller, larger) };
 }
 
 /**

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { formatHistory } from '@polder/core/checkers';
 import { Clients } from '../chaos/clients.ts';
 import { Cluster, type ClusterFault, type ClusterMember } from '../chaos/cluster.ts';
-import { between } from '../chaos/links.ts';
+import { linksBetween } from '../chaos/links.ts';
 import { expectEventually, LIMIT_MS, type Outcome, pollUntil, runScript, type Step } from '../chaos/script.ts';
 import { checkHistory, hasEnoughSuccesses } from '../chaos/verdict.ts';
 import { clientUrl } from '../cluster/cluster-file.ts';
@@ -192,7 +192,7 @@ export class Tour {
     const others = this.#cluster.members.filter((member) => member !== leader);
     const minority: Members = [leader, ...others.splice(0, Math.floor(others.length / 2) - 1)];
     this.#sides = { minority, majority: others as unknown as Members };
-    const links = between(
+    const links = linksBetween(
       minority.map(({ id }) => id),
       others.map(({ id }) => id),
     );

@@ -5,18 +5,18 @@ import { type FileSystem, LmdbStorage, type OpenFile, realFileSystem } from '@po
 import type { DiskConditions, DiskFailure } from './messages.ts';
 import type { UnsyncedData } from './unsynced-data.ts';
 
-/** The assumed fsync time of a healthy disk. A slow disk adds `times - 1` of these to each sync. */
+/** The assumed fsync time of a healthy disk. A slow disk takes a multiple of it. */
 const SYNC_MS = 1;
 /** The space that a full disk of 1 GiB reports. */
-const FULL = { freeBytes: 0, totalBytes: 2 ** 30 };
-const PLENTY = { freeBytes: 2 ** 40, totalBytes: 2 ** 40 };
+const NO_FREE_SPACE = { freeBytes: 0, totalBytes: 2 ** 30 };
+const AMPLE_FREE_SPACE = { freeBytes: 2 ** 40, totalBytes: 2 ** 40 };
 
 export class FaultyDisk {
   readonly #unsynced: UnsyncedData;
   #conditions: DiskConditions = { isFull: false, times: 1, stalledPrefix: null };
   #failure: DiskFailure | null = null;
   /** Stalled operations, which wake up when the conditions change. */
-  readonly #stalled: (() => void)[] = [];
+  readonly #stalledWakers: (() => void)[] = [];
 
   constructor(unsynced: UnsyncedData) {
     this.#unsynced = unsynced;
@@ -24,24 +24,24 @@ export class FaultyDisk {
 
   set conditions(conditions: DiskConditions) {
     this.#conditions = conditions;
-    for (const wake of this.#stalled.splice(0)) wake();
+    for (const wake of this.#stalledWakers.splice(0)) wake();
   }
 
   /** Resolves when the file with this name is not stalled. The directory itself has the empty name. */
   async #waitWhileStalled(name: string): Promise<void> {
     while (this.#conditions.stalledPrefix !== null && name.startsWith(this.#conditions.stalledPrefix)) {
-      await new Promise<void>((wake) => this.#stalled.push(wake));
+      await new Promise<void>((wake) => this.#stalledWakers.push(wake));
     }
   }
 
   /** Makes the next operation of this kind fail. */
-  failNext(failure: DiskFailure): void {
-    this.#failure = failure;
+  failNext(createDiskError: DiskFailure): void {
+    this.#failure = createDiskError;
   }
 
   /** Reports the free space to the member's disk space check. */
-  async spaceOf(): Promise<typeof FULL> {
-    return this.#conditions.isFull ? FULL : PLENTY;
+  async spaceOf(): Promise<typeof NO_FREE_SPACE> {
+    return this.#conditions.isFull ? NO_FREE_SPACE : AMPLE_FREE_SPACE;
   }
 
   /** LMDB writes on its own thread, so a stall can only hold back the results. */
@@ -99,7 +99,7 @@ export class FaultyDisk {
       ...bindMethods(file),
       write: async (bytes, offset, length) => {
         this.#throwIfFailing('append');
-        if (this.#conditions.isFull) throw failure('ENOSPC');
+        if (this.#conditions.isFull) throw createDiskError('ENOSPC');
         return file.write(bytes, offset, length);
       },
       read: async (...args) => {
@@ -127,7 +127,7 @@ export class FaultyDisk {
     if (this.#failure?.operation !== operation) return;
     const { code } = this.#failure;
     this.#failure = null;
-    throw failure(code);
+    throw createDiskError(code);
   }
 }
 
@@ -143,6 +143,6 @@ function bindMethods(file: OpenFile): OpenFile {
   };
 }
 
-function failure(code: string): Error {
+function createDiskError(code: string): Error {
   return Object.assign(new Error(`${code}: failure injected by "polder chaos"`), { code });
 }

@@ -23,8 +23,8 @@ const applyConditions = ({ failNext, ...conditions }: ToMember): void => {
 };
 const send = (message: FromMember): void => void process.send?.(message, undefined, undefined, () => undefined);
 
-const [first] = (await once(process, 'message')) as [ToMember];
-applyConditions(first);
+const [firstMessage] = (await once(process, 'message')) as [ToMember];
+applyConditions(firstMessage);
 process.on('message', applyConditions);
 
 let exitCode: ExitCode = ExitCode.ok;
@@ -34,7 +34,8 @@ try {
       fileSystem: disk.fileSystem,
       createStorage: (options) => disk.newStorage(options),
       space: { spaceOf: () => disk.spaceOf() },
-      // No rate limit for self-replacement, because a run wipes each member many times.
+      // A member with a wiped disk rejoins under a new ID. That is normally rate-limited, but a run wipes each member
+      // many times.
       replacementIntervalMs: 0,
     },
     onStarted: (member) => {

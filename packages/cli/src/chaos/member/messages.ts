@@ -19,7 +19,7 @@ export interface DiskFailure {
   readonly code: string;
 }
 
-/** The first message starts the member. */
+/** A message to a member. The first one also starts the member. */
 export interface ToMember {
   readonly disk: DiskConditions;
   readonly clock: ClockConditions;

@@ -6,29 +6,29 @@ import { FaultyDisk } from './faulty-disk.ts';
 import { UnsyncedData } from './unsynced-data.ts';
 
 let directory: string;
-let data: string;
+let dataDirectory: string;
 let syncRecordPath: string;
 let disk: FaultyDisk;
 
 beforeEach(async () => {
   directory = temporaryDirectory();
-  [data, syncRecordPath] = [join(directory, 'm1'), join(directory, 'm1-synced')];
-  start();
-  await disk.fileSystem.mkdir(data);
+  [dataDirectory, syncRecordPath] = [join(directory, 'm1'), join(directory, 'm1-synced')];
+  restartDisk();
+  await disk.fileSystem.mkdir(dataDirectory);
 });
 
 /** Creates a new disk wrapper, as a restarted process would. */
-function start(): void {
-  disk = new FaultyDisk(new UnsyncedData(data, syncRecordPath));
+function restartDisk(): void {
+  disk = new FaultyDisk(new UnsyncedData(dataDirectory, syncRecordPath));
 }
 
 function cutPower(): void {
-  new UnsyncedData(data, syncRecordPath).losePower();
-  start();
+  new UnsyncedData(dataDirectory, syncRecordPath).losePower();
+  restartDisk();
 }
 
 async function append(name: string, text: string, sync: boolean): Promise<void> {
-  const file = await disk.fileSystem.open(join(data, name), 'append');
+  const file = await disk.fileSystem.open(join(dataDirectory, name), 'append');
   try {
     await file.write(Buffer.from(text), 0, text.length);
     if (sync) await file.datasync();
@@ -38,28 +38,28 @@ async function append(name: string, text: string, sync: boolean): Promise<void> 
 }
 
 async function syncDirectory(): Promise<void> {
-  const opened = await disk.fileSystem.open(data, 'directory');
-  await opened.sync();
-  await opened.close();
+  const handle = await disk.fileSystem.open(dataDirectory, 'directory');
+  await handle.sync();
+  await handle.close();
 }
 
-const readContent = (name: string): string => readFileSync(join(data, name), 'utf8');
+const readContent = (name: string): string => readFileSync(join(dataDirectory, name), 'utf8');
 
 test('a power loss drops unsynced bytes, and a kill drops none', async () => {
   await append('log', 'synced,', true);
   await syncDirectory();
-  const lost = 'x'.repeat(10_000);
-  await append('log', lost, false);
-  start();
-  expect(readContent('log')).toBe(`synced,${lost}`);
+  const unsyncedText = 'x'.repeat(10_000);
+  await append('log', unsyncedText, false);
+  restartDisk();
+  expect(readContent('log')).toBe(`synced,${unsyncedText}`);
   cutPower();
   expect(readContent('log')).toMatch(/^synced,x*$/);
   // A random prefix survives. The probability that all of it does is 1 in 10,000 each time.
-  const surviving = readContent('log');
-  await append('log', lost, false);
+  const survivingText = readContent('log');
+  await append('log', unsyncedText, false);
   cutPower();
-  expect(readContent('log').startsWith(surviving)).toBe(true);
-  expect(readContent('log').length).toBeLessThan('synced,'.length + 2 * lost.length);
+  expect(readContent('log').startsWith(survivingText)).toBe(true);
+  expect(readContent('log').length).toBeLessThan('synced,'.length + 2 * unsyncedText.length);
 });
 
 test('data that survived a power loss survives the next one', async () => {
@@ -67,21 +67,21 @@ test('data that survived a power loss survives the next one', async () => {
   await syncDirectory();
   await append('log', 'x'.repeat(1_000), false);
   cutPower();
-  const surviving = readContent('log');
+  const survivingText = readContent('log');
   cutPower();
-  expect(readContent('log')).toBe(surviving);
+  expect(readContent('log')).toBe(survivingText);
 });
 
 test('a power loss undoes creates, renames and unlinks since the last directory sync', async () => {
   for (const name of ['renamed', 'removed', 'replaced']) await append(name, name, true);
   await syncDirectory();
   await append('new', 'new', true);
-  await disk.fileSystem.rename(join(data, 'renamed'), join(data, 'other'));
-  await disk.fileSystem.unlink(join(data, 'removed'));
-  await disk.fileSystem.rename(join(data, 'new'), join(data, 'replaced'));
-  expect(readdirSync(data).sort()).toEqual(['other', 'replaced']);
+  await disk.fileSystem.rename(join(dataDirectory, 'renamed'), join(dataDirectory, 'other'));
+  await disk.fileSystem.unlink(join(dataDirectory, 'removed'));
+  await disk.fileSystem.rename(join(dataDirectory, 'new'), join(dataDirectory, 'replaced'));
+  expect(readdirSync(dataDirectory).sort()).toEqual(['other', 'replaced']);
   cutPower();
-  expect(readdirSync(data).sort()).toEqual(['removed', 'renamed', 'replaced']);
+  expect(readdirSync(dataDirectory).sort()).toEqual(['removed', 'renamed', 'replaced']);
   expect(readContent('replaced')).toBe('replaced');
   expect(readContent('removed')).toBe('removed');
 });
@@ -89,10 +89,10 @@ test('a power loss undoes creates, renames and unlinks since the last directory 
 test('directory entries are durable once the directory is synced', async () => {
   await append('draft', 'text', true);
   await syncDirectory();
-  await disk.fileSystem.rename(join(data, 'draft'), join(data, 'final'));
+  await disk.fileSystem.rename(join(dataDirectory, 'draft'), join(dataDirectory, 'final'));
   await syncDirectory();
   cutPower();
-  expect(readdirSync(data)).toEqual(['final']);
+  expect(readdirSync(dataDirectory)).toEqual(['final']);
   expect(readContent('final')).toBe('text');
 });
 
@@ -110,9 +110,9 @@ test('a full disk rejects writes, and failNext fails only one operation', async 
 test('a renamed directory keeps its files, and a new one with the old name inherits none', async () => {
   await append('log', 'text', true);
   await syncDirectory();
-  await disk.fileSystem.rename(data, join(directory, 'aside'));
+  await disk.fileSystem.rename(dataDirectory, join(directory, 'aside'));
   cutPower();
-  await disk.fileSystem.mkdir(data);
+  await disk.fileSystem.mkdir(dataDirectory);
   cutPower();
-  expect([readdirSync(data), readdirSync(join(directory, 'aside'))]).toEqual([[], ['log']]);
+  expect([readdirSync(dataDirectory), readdirSync(join(directory, 'aside'))]).toEqual([[], ['log']]);
 });

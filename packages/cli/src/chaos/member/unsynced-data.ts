@@ -32,23 +32,23 @@ interface SyncRecord {
 }
 
 export class UnsyncedData {
-  readonly #data: string;
+  readonly #dataDirectory: string;
   readonly #recordPath: string;
-  readonly #synced: SyncRecord;
+  readonly #record: SyncRecord;
 
   /** `data` is the member's directory. `recordPath` is the directory for the record, on the same disk. */
   constructor(data: string, recordPath: string) {
     mkdirSync(recordPath, { recursive: true, mode: 0o700 });
-    this.#data = data;
+    this.#dataDirectory = data;
     this.#recordPath = recordPath;
-    this.#synced = readRecord(recordPath);
+    this.#record = readRecord(recordPath);
   }
 
   /** Called when a file was opened; returns its inode. A new or emptied file has no durable bytes. */
   onOpened(path: string): number {
     const { ino, size } = statSync(path);
-    if (this.#synced.names[dirname(path)] === undefined) {
-      this.#synced.names[dirname(path)] = {};
+    if (this.#record.names[dirname(path)] === undefined) {
+      this.#record.names[dirname(path)] = {};
       this.#write();
     }
     this.onTruncated(ino, size);
@@ -56,13 +56,13 @@ export class UnsyncedData {
   }
 
   onTruncated(inode: number, sizeBytes: number): void {
-    if ((this.#synced.bytes[inode] ?? 0) <= sizeBytes) return;
-    this.#synced.bytes[inode] = sizeBytes;
+    if ((this.#record.bytes[inode] ?? 0) <= sizeBytes) return;
+    this.#record.bytes[inode] = sizeBytes;
     this.#write();
   }
 
   onSynced(inode: number, sizeBytes: number): void {
-    this.#synced.bytes[inode] = sizeBytes;
+    this.#record.bytes[inode] = sizeBytes;
     this.#write();
   }
 
@@ -71,22 +71,22 @@ export class UnsyncedData {
    * them.
    */
   onRename(from: string): void {
-    if (this.#synced.names[from] === undefined) return;
-    delete this.#synced.names[from];
+    if (this.#record.names[from] === undefined) return;
+    delete this.#record.names[from];
     this.#write();
   }
 
   /** Call this before a directory is synced, and the function that it returns afterwards. */
   onDirectorySync(directory: string): () => void {
     // A member also syncs the parents of its directory, which contain unrelated files.
-    if (relative(this.#data, directory).startsWith('..')) return () => undefined;
+    if (relative(this.#dataDirectory, directory).startsWith('..')) return () => undefined;
     const names = listInodes(directory);
     const linkedInodes = new Set(readdirSync(this.#recordPath).map(Number));
     for (const [name, inode] of Object.entries(names)) {
       if (!linkedInodes.has(inode)) linkSync(join(directory, name), join(this.#recordPath, String(inode)));
     }
     return () => {
-      this.#synced.names[directory] = names;
+      this.#record.names[directory] = names;
       this.#write();
       this.#removeUnusedLinks();
     };
@@ -94,11 +94,11 @@ export class UnsyncedData {
 
   /** Discards what was not synced. A random prefix of each file's unsynced tail survives, as in a torn write. */
   losePower(): void {
-    const { names, bytes } = this.#synced;
-    for (const [directory, surviving] of Object.entries(names)) {
+    const { names, bytes } = this.#record;
+    for (const [directory, durableEntries] of Object.entries(names)) {
       if (!existsSync(directory)) continue;
       for (const name of Object.keys(listInodes(directory))) rmSync(join(directory, name));
-      for (const [name, inode] of Object.entries(surviving)) {
+      for (const [name, inode] of Object.entries(durableEntries)) {
         const path = join(directory, name);
         linkSync(join(this.#recordPath, String(inode)), path);
         const synced = bytes[inode] ?? 0;
@@ -111,9 +111,9 @@ export class UnsyncedData {
   }
 
   #removeUnusedLinks(): void {
-    const surviving = new Set(Object.values(this.#synced.names).flatMap((each) => Object.values(each)));
+    const durableEntries = new Set(Object.values(this.#record.names).flatMap((each) => Object.values(each)));
     for (const name of readdirSync(this.#recordPath)) {
-      if (!/^\d+$/.test(name) || surviving.has(Number(name))) continue;
+      if (!/^\d+$/.test(name) || durableEntries.has(Number(name))) continue;
       rmSync(join(this.#recordPath, name), { force: true });
     }
   }
@@ -121,7 +121,7 @@ export class UnsyncedData {
   /** Writes atomically: a kill in between leaves the previous record, as if the sync had not finished. */
   #write(): void {
     const path = join(this.#recordPath, 'synced.json');
-    writeFileSync(`${path}.new`, JSON.stringify(this.#synced));
+    writeFileSync(`${path}.new`, JSON.stringify(this.#record));
     replaceFile(`${path}.new`, path);
   }
 }

@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 import { MemberProcess } from '../../up/member-process.ts';
 import { HOST } from '../../up/plan.ts';
 import type { ClockConditions } from '../member/messages.ts';
-import type { Cut, ProcessFault } from './process-faults.ts';
+import type { CutMode, ProcessFault } from './process-faults.ts';
 
 /** Processes always run the compiled file, even in tests. */
 const PROGRAM = fileURLToPath(new URL('../../../dist/chaos/workload/main.js', import.meta.url));
@@ -15,8 +15,8 @@ const UNSHIFTED_CLOCK: ClockConditions = { driftPpm: 0, aheadMs: 0 };
 /** A process that exits is restarted after this delay, as a service manager would do. */
 const RESTART_AFTER_MS = 1_000;
 
-/** The IPC message from the command to a process. The first one starts the workload. */
-export interface ToProcess {
+/** The IPC message from `polder chaos` to a workload process. The first message starts the workload. */
+export interface ProcessStateMessage {
   readonly name: string;
   readonly endpoints: readonly string[];
   /** The reading of the system's monotonic clock to which event times are relative. */
@@ -65,9 +65,9 @@ export class ChaosProcess {
 
   static async start(name: string, options: ProcessOptions): Promise<ChaosProcess> {
     const proxies = await Promise.all(options.ports.map((port) => new TcpProxy(port).listen()));
-    const started = new ChaosProcess(name, proxies, options);
-    started.#start();
-    return started;
+    const chaosProcess = new ChaosProcess(name, proxies, options);
+    chaosProcess.#start();
+    return chaosProcess;
   }
 
   get isUp(): boolean {
@@ -142,7 +142,7 @@ export class ChaosProcess {
   }
 
   #sendState(): void {
-    const message: ToProcess = {
+    const message: ProcessStateMessage = {
       name: `${this.name}.${this.#startCount}`,
       endpoints: this.#proxies.map(({ endpoint }) => endpoint),
       originMs: this.#options.originMs,
@@ -168,7 +168,7 @@ export class TcpProxy {
   readonly #port: number;
   /** Maps each socket from the process to its upstream socket to the member. */
   readonly #pairs = new Map<Socket, Socket>();
-  #cut: Cut | null = null;
+  #cut: CutMode | null = null;
   #endpoint = '';
 
   /** `port` is the member's client port. */
@@ -187,7 +187,7 @@ export class TcpProxy {
   }
 
   /** Cuts the connections in the given mode, or restores them for null. */
-  set(cut: Cut | null): void {
+  set(cut: CutMode | null): void {
     this.#cut = cut;
     for (const [downstream, upstream] of this.#pairs) this.#updatePipes(downstream, upstream);
   }

@@ -13,12 +13,12 @@ export const ORDERS = 'chaos/orders/';
 export const KINDS = ['plain', 'keyed', 'delayed', 'repeated', 'transacted'] as const;
 /** With fewer completed jobs of any kind, or fewer writes under the lock, a run is inconclusive. */
 const MIN_COMPLETED = 3;
-/** A process keeps the order of its own jobs unless its clock is set back by about a minute. */
-const SET_BACK_MS = 59_000;
+/** The jobs that one process adds stay in order, unless its clock is set back by more than about a minute. */
+const MAX_CLOCK_REWIND_MS = 59_000;
 
 /**
- * The value of `add` events. `wallMs` is the process's clock: before the call for `invoke`, just after its start
- * otherwise.
+ * The value of `add` events. `wallMs` is the process's wall clock: it is read just before the call for `invoke` events,
+ * and just after the call has started for the others.
  */
 export interface Added {
   readonly name: string;
@@ -26,7 +26,7 @@ export interface Added {
   readonly kind: (typeof KINDS)[number] | 'bulk';
   readonly batch?: string | undefined;
   readonly key?: string | undefined;
-  /** The group's limit. Default: 1. */
+  /** The concurrency limit of the job's group. Default: 1. */
   readonly limit?: number | undefined;
   readonly afterMs?: number | undefined;
   readonly wallMs: number;
@@ -70,9 +70,9 @@ export function checkJobs({ events, calm }: Pick<EndedRun, 'events' | 'calm'>, s
     kind,
     done: jobs.filter(({ value }) => value.kind === kind && stored.done.has(value.name)).length,
   }));
-  const count = (...types: string[]): string => grouped(jobs.filter(({ type }) => types.includes(type)).length);
-  const lost = eventsNamed<Hold>('lost');
-  const lostLocks = lost.filter(({ value }) => value.what === 'the lock').length;
+  const countJobs = (...types: string[]): string => grouped(jobs.filter(({ type }) => types.includes(type)).length);
+  const lossEvents = eventsNamed<Hold>('lost');
+  const lostLocks = lossEvents.filter(({ value }) => value.what === 'the lock').length;
   const stops = eventsNamed<Work>('work').filter(({ type }) => type === 'info');
   const liveness = checkLiveness(events, calm);
   return {
@@ -84,10 +84,10 @@ export function checkJobs({ events, calm }: Pick<EndedRun, 'events' | 'calm'>, s
       ...liveness.findings,
     ],
     summary: [
-      `jobs added: ${count('ok')} ok, ${count('fail')} failed, ${count('info', 'invoke')} unknown`,
+      `jobs added: ${countJobs('ok')} ok, ${countJobs('fail')} failed, ${countJobs('info', 'invoke')} unknown`,
       `jobs done: ${kinds.map(({ kind, done }) => `${grouped(done)} ${kind}`).join(', ')}`,
       `${plural(writes.length, 'write')} under the lock`,
-      `holders were told of ${plural(lostLocks, 'lost lock')} and ${plural(lost.length - lostLocks, 'lost job')}`,
+      `holders were told of ${plural(lostLocks, 'lost lock')} and ${plural(lossEvents.length - lostLocks, 'lost job')}`,
       `${plural(stops.length, 'worker')} stopped gracefully, ${grouped(stops.filter(({ value }) => value.running > 0).length)} with jobs in flight`,
       `liveness was checked for ${grouped(Math.round(liveness.judgedMs / 1_000))} s; the longest wait with a free slot was ${formatSeconds(liveness.longestWaitMs)}`,
     ],
@@ -103,23 +103,23 @@ export function checkJobs({ events, calm }: Pick<EndedRun, 'events' | 'calm'>, s
 function checkJob({ type, value }: Event<Added>, completed: ReadonlySet<string>, stored: Stored): string | null {
   const { name, kind } = value;
   const job = `The ${kind} job ${name}`;
-  const times = stored.done.get(name)?.version ?? 0;
-  if (times > 1) return `${job} is duplicated: it was done ${times} times.`;
+  const completionCount = stored.done.get(name)?.version ?? 0;
+  if (completionCount > 1) return `${job} is duplicated: it was done ${completionCount} times.`;
   if (stored.failed.has(name)) return `${job} was dead-lettered.`;
   const isQueued = stored.left.has(name);
-  if (isQueued && times === 1) return `${job} is done, and still in the queue.`;
+  if (isQueued && completionCount === 1) return `${job} is done, and still in the queue.`;
   // An add with an unknown outcome may be applied after the last worker has ended, so only acknowledged ones count.
   if (isQueued && type === 'ok') return `${job} is stuck: it is still in the queue, and no worker did it.`;
-  const exists = isQueued || times === 1;
+  const exists = isQueued || completionCount === 1;
   if (exists && type === 'fail') return `${job} exists, although adding it failed with "notApplied".`;
   if (exists) return kind === 'transacted' && !stored.orders.has(name) ? `${job} exists without its order.` : null;
-  const isKnown = type === 'ok' || completed.has(name) || stored.orders.has(name);
-  return isKnown ? `${job} is lost: it was added, and is neither done nor in the queue.` : null;
+  const wasAdded = type === 'ok' || completed.has(name) || stored.orders.has(name);
+  return wasAdded ? `${job} is lost: it was added, and is neither done nor in the queue.` : null;
 }
 
 /** Finds intervals in which something had more concurrent holders than its limit allows. */
 function findOverlaps(events: readonly Event<Hold>[]): string[] {
-  // Each record of a holder extends its earlier ones.
+  // A holder records the same hold repeatedly with a growing end time, so only its last record is kept.
   const holds = new Map(
     events.map(({ process, value }) => [`${process} ${value.what} ${value.fromMs}`, { process, ...value }]),
   );
@@ -130,12 +130,12 @@ function findOverlaps(events: readonly Event<Hold>[]): string[] {
     const holders = [...(holdersByResource.get(what) ?? []).filter(({ toMs }) => toMs > hold.fromMs), hold];
     holdersByResource.set(what, holders);
     if (holders.length <= limit) continue;
-    const who = holders.map(
+    const descriptions = holders.map(
       ({ process, token, fromMs, toMs }) =>
         `${process} (token ${token}) from ${formatSeconds(fromMs)} to ${formatSeconds(toMs)}`,
     );
     findings.push(
-      `${holders.length === 2 ? 'Two' : holders.length} held ${what} at the same time: ${who.join(', and ')}.`,
+      `${holders.length === 2 ? 'Two' : holders.length} held ${what} at the same time: ${descriptions.join(', and ')}.`,
     );
   }
   return findings;
@@ -143,13 +143,13 @@ function findOverlaps(events: readonly Event<Hold>[]): string[] {
 
 /** Finds fencing violations: writes with a token that is older than that of an earlier write. */
 function findFencingViolations(writes: readonly Event<Written>[]): string[] {
-  let newest = 0;
+  let newestToken = 0;
   return writes
     .toSorted((a, b) => a.value.revision - b.value.revision)
     .flatMap(({ process, value: { token, revision } }) => {
-      newest = Math.max(newest, token);
-      if (token === newest) return [];
-      return `${process} wrote under the lock with token ${token} at revision ${revision}, after a holder with token ${newest}.`;
+      newestToken = Math.max(newestToken, token);
+      if (token === newestToken) return [];
+      return `${process} wrote under the lock with token ${token} at revision ${revision}, after a holder with token ${newestToken}.`;
     });
 }
 
@@ -160,14 +160,14 @@ function findFencingViolations(writes: readonly Event<Written>[]): string[] {
  */
 function findOrderViolations(adds: readonly Event<Added>[], { done }: Stored): string[] {
   const groups = new Map<string, (Added & { process: string; revision: number; latestMs: number })[]>();
-  const latest = new Map<string, number>();
+  const latestWallMs = new Map<string, number>();
   const rewoundProcesses = new Set<string>();
   const findings: string[] = [];
   for (const { process, type, value } of adds) {
     const { name, key, batch, limit = 1, wallMs } = value;
-    const latestMs = Math.max(wallMs, latest.get(process) ?? wallMs);
-    latest.set(process, latestMs);
-    if (wallMs < latestMs - SET_BACK_MS) rewoundProcesses.add(process);
+    const latestMs = Math.max(wallMs, latestWallMs.get(process) ?? wallMs);
+    latestWallMs.set(process, latestMs);
+    if (wallMs < latestMs - MAX_CLOCK_REWIND_MS) rewoundProcesses.add(process);
     const revision = done.get(name)?.createRevision;
     if (key === undefined || revision === undefined) continue;
     const stored = groups.get(key) ?? [];

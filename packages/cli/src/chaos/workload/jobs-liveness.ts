@@ -23,7 +23,7 @@ const SLOW_PROBE_MS = 100;
 const STALLED_PROBE_MS = 1_000;
 /** Time after a fault in which leases expire, and the client's longest backoff of 2 s ends. */
 const SETTLE_MS = TTL_MS + 3_000;
-/** For this long before a job starts, its slot counts as claiming rather than idle. */
+/** A slot counts as busy claiming a job, rather than idle, for this long before the job starts. */
 const CLAIM_MS = 200;
 
 /**
@@ -54,7 +54,7 @@ export interface Attempted {
 }
 
 /** The fields of `add` events that this check needs. */
-interface Addition {
+interface AddedJob {
   readonly name: string;
   readonly key?: string | undefined;
   readonly limit?: number | undefined;
@@ -71,11 +71,11 @@ interface Readiness {
 interface Attempt {
   readonly worker: string;
   readonly fromMs: number;
-  /** The end, or the last event of a process that was killed. */
+  /** When the attempt ended. If its process was killed, this is the time of the last event of that process. */
   end: Readiness;
 }
 
-interface JobHistory extends Addition {
+interface JobHistory extends AddedJob {
   /** When the new job became ready. null if the add was not acknowledged, so that the time is unknown. */
   added: Readiness | null;
   readonly attempts: Attempt[];
@@ -103,14 +103,14 @@ export interface Liveness {
 
 type Event<Value> = WorkloadEvent & { readonly value: Value };
 
-export function checkLiveness(events: readonly WorkloadEvent[], calm: readonly Interval[]): Liveness {
+export function checkLiveness(events: readonly WorkloadEvent[], faultFreePeriods: readonly Interval[]): Liveness {
   const jobs = collectJobs(events);
-  const ticks = new Ticks(events, calm);
+  const ticks = new Ticks(events, faultFreePeriods);
   const workers = collectWorkers(events, jobs);
   const groups = Map.groupBy(jobs, ({ key }) => key);
   const waits = jobs.flatMap((job) =>
     findWaits(job, job.key === undefined ? [] : (groups.get(job.key) ?? [])).flatMap(({ toMs, ...readiness }) =>
-      workers.flatMap((slots) => longestStall(job.name, readiness, toMs, slots, ticks) ?? []),
+      workers.flatMap((slots) => findLongestStall(job.name, readiness, toMs, slots, ticks) ?? []),
     ),
   );
   const stalls = waits.filter(({ countedMs }) => countedMs > MAX_WAIT_MS).sort((a, b) => a.fromMs - b.fromMs);
@@ -129,17 +129,20 @@ export function checkLiveness(events: readonly WorkloadEvent[], calm: readonly I
   return { findings, judgedMs: ticks.judgedMs, longestWaitMs };
 }
 
-/** Classifies each tick, from the fault-free periods and the probes. */
+/**
+ * Classifies each tick, from the fault-free periods and the probes: `disturbed` by a fault, `slow` because a probe was
+ * late, or `judged`, which means that it counts against the queue.
+ */
 class Ticks {
   readonly #states: ('disturbed' | 'slow' | 'judged')[];
   /** How far the slowest clock was ahead of the shared one. */
   readonly #clockOffsetsMs: number[];
 
-  constructor(events: readonly WorkloadEvent[], calm: readonly Interval[]) {
+  constructor(events: readonly WorkloadEvent[], faultFreePeriods: readonly Interval[]) {
     const length = toTick(events.at(-1)?.atMs ?? 0) + 1;
     this.#states = Array.from({ length }, () => 'disturbed');
     this.#clockOffsetsMs = Array.from({ length }, () => Number.POSITIVE_INFINITY);
-    for (const { fromMs, toMs } of calm) this.#states.fill('judged', toTick(fromMs + SETTLE_MS) + 1, toTick(toMs));
+    for (const { fromMs, toMs } of faultFreePeriods) this.#states.fill('judged', toTick(fromMs + SETTLE_MS) + 1, toTick(toMs));
     const previousMs = new Map<string, number>();
     for (const { atMs, value } of filterEvents<Probe>(events, 'probe')) {
       const fromMs = previousMs.get(value.worker) ?? atMs;
@@ -177,7 +180,7 @@ function collectJobs(events: readonly WorkloadEvent[]): JobHistory[] {
   const lastEventMs = new Map(events.map(({ process, atMs }) => [process, atMs]));
   // The queue may measure a delay from a clock's highest reading, even after that clock was set back.
   const latestWallMs = new Map<string, number>();
-  for (const { process, type, f, value, atMs } of events as readonly Event<Addition & Attempted>[]) {
+  for (const { process, type, f, value, atMs } of events as readonly Event<AddedJob & Attempted>[]) {
     if (f !== 'add' && f !== 'attempt' && f !== 'probe') continue;
     const wallMs = Math.max(value.wallMs, latestWallMs.get(process) ?? value.wallMs);
     latestWallMs.set(process, wallMs);
@@ -215,9 +218,9 @@ function collectWorkers(events: readonly WorkloadEvent[], jobs: readonly JobHist
       const attempts = attemptsByWorker.get(worker) ?? [];
       for (const { fromMs } of attempts) states.fill('claiming', toIndex(fromMs - CLAIM_MS), toIndex(fromMs) + 1);
       for (const { fromMs, end } of attempts) {
-        for (let at = toIndex(fromMs); at <= toIndex(end.atMs) && at < length; at++) {
-          running[at] = (running[at] as number) + 1;
-          if ((running[at] as number) >= CONCURRENCY) states[at] = 'full';
+        for (let index = toIndex(fromMs); index <= toIndex(end.atMs) && index < length; index++) {
+          running[index] = (running[index] as number) + 1;
+          if ((running[index] as number) >= CONCURRENCY) states[index] = 'full';
         }
       }
       return { worker, firstTick, states };
@@ -230,7 +233,7 @@ function findWaits(job: JobHistory, group: readonly JobHistory[]): (Readiness & 
   const [first] = job.attempts;
   const retries = job.attempts
     .slice(1)
-    .map(({ fromMs }, at) => ({ ...(job.attempts[at] as Attempt).end, toMs: fromMs }));
+    .map(({ fromMs }, index) => ({ ...(job.attempts[index] as Attempt).end, toMs: fromMs }));
   if (first === undefined || job.added === null) return retries;
   const { atMs, dueWallMs } = job.added;
   const withFreeSlot = intervalsWithFreeSlot(group, job.limit ?? 1, { fromMs: atMs, toMs: first.fromMs });
@@ -238,33 +241,33 @@ function findWaits(job: JobHistory, group: readonly JobHistory[]): (Readiness & 
 }
 
 /**
- * Returns the parts of `within` in which the group had a free slot and none of its jobs took one. A job keeps its slot from its
+ * Returns the parts of `bounds` in which the group had a free slot and none of its jobs took one. A job keeps its slot from its
  * first start to the end of its last attempt.
  */
-function intervalsWithFreeSlot(group: readonly JobHistory[], limit: number, within: Interval): Interval[] {
+function intervalsWithFreeSlot(group: readonly JobHistory[], limit: number, bounds: Interval): Interval[] {
   const changes = group.flatMap(({ attempts }) => {
     const [fromMs = 0, toMs = 0] = [attempts[0]?.fromMs, attempts.at(-1)?.end.atMs];
-    if (toMs <= within.fromMs || fromMs >= within.toMs) return [];
+    if (toMs <= bounds.fromMs || fromMs >= bounds.toMs) return [];
     return [
-      { atMs: Math.max(fromMs, within.fromMs), change: 1 },
-      { atMs: Math.min(toMs, within.toMs), change: -1 },
+      { atMs: Math.max(fromMs, bounds.fromMs), change: 1 },
+      { atMs: Math.min(toMs, bounds.toMs), change: -1 },
     ];
   });
   const intervals: Interval[] = [];
-  let [fromMs, held] = [within.fromMs, 0];
-  for (const { atMs, change } of [...changes.sort((a, b) => a.atMs - b.atMs), { atMs: within.toMs, change: 0 }]) {
+  let [fromMs, usedSlots] = [bounds.fromMs, 0];
+  for (const { atMs, change } of [...changes.sort((a, b) => a.atMs - b.atMs), { atMs: bounds.toMs, change: 0 }]) {
     // A job that ends while a slot is already free does not interrupt the wait.
-    if (held >= limit || change >= 0) {
-      if (held < limit) intervals.push({ fromMs, toMs: atMs });
+    if (usedSlots >= limit || change >= 0) {
+      if (usedSlots < limit) intervals.push({ fromMs, toMs: atMs });
       fromMs = atMs;
     }
-    held += change;
+    usedSlots += change;
   }
   return intervals;
 }
 
 /** Returns the longest interval before `toMs` in which the job was ready and the worker was never full. */
-function longestStall(name: string, ready: Readiness, toMs: number, slots: WorkerSlots, ticks: Ticks): Stall | null {
+function findLongestStall(name: string, ready: Readiness, toMs: number, slots: WorkerSlots, ticks: Ticks): Stall | null {
   const { worker, firstTick, states } = slots;
   const endTick = Math.min(toTick(toMs), firstTick + states.length);
   let fromTick = Math.max(toTick(ready.atMs) + 1, firstTick);

@@ -24,13 +24,16 @@ const BETWEEN_LOCKS_MS = 1_000;
 const BETWEEN_DEPLOYMENTS_MS = 30_000;
 /** How often a holder checks that it still holds its lock or job. */
 const HOLD_CHECK_MS = 100;
-/** The concurrency limits of the groups that single adds use. */
+/** The concurrency limits of the job groups that individually added jobs are assigned to. */
 const GROUP_LIMITS = [1, 1, 1, 3];
 /** Fraction of jobs whose first attempt throws. */
 const FAILING_FRACTION = 0.05;
 /** Fraction of jobs that are long enough to keep a stopping worker alive. */
 const LONG_FRACTION = 0.04;
-/** Fraction of adds that are followed by a bulk backlog. With a limit of 1, its last jobs wait for half a minute. */
+/**
+ * Fraction of adds that are followed by a bulk backlog. In a group with a concurrency limit of 1, its last jobs wait
+ * for half a minute.
+ */
 const BACKLOG_FRACTION = 0.015;
 const BACKLOG_JOBS = 30;
 /** More attempts than faults can use up, so a dead-lettered job is a finding. */
@@ -75,7 +78,7 @@ class Service {
   async run(): Promise<void> {
     const empty = new AbortController();
     await Promise.all([
-      this.#deploy(empty.signal),
+      this.#redeployRepeatedly(empty.signal),
       this.#contendForLock(),
       this.#produce()
         .then(() => this.#waitUntilEmpty())
@@ -102,11 +105,12 @@ class Service {
       for (const job of jobs) this.#process.record(type, 'add', { ...job, wallMs } satisfies Added);
     };
     recordAll('invoke', Date.now());
-    const adding = add();
-    // The queue has read the clock synchronously, so no clock fault can have occurred in between.
+    const addition = add();
+    // The queue has read the clock synchronously inside `add()`, so this is the time that it saw: no clock fault can
+    // have occurred in between.
     const wallMs = Date.now();
     try {
-      await adding;
+      await addition;
       recordAll('ok', wallMs);
     } catch (error) {
       recordAll(expectTransient(error).outcome === 'notApplied' ? 'fail' : 'info', wallMs);
@@ -125,11 +129,11 @@ class Service {
   }
 
   /** Replaces the worker repeatedly. Its successor starts either while it drains its jobs, or after it has ended. */
-  async #deploy(end: AbortSignal): Promise<void> {
+  async #redeployRepeatedly(end: AbortSignal): Promise<void> {
     const workers: Promise<void>[] = [];
     for (let count = 1; !end.aborted; count++) {
       const stop = new AbortController();
-      const worker = this.#work(await this.#open(), `${this.#process.name}/w${count}`, stop.signal);
+      const worker = this.#runWorker(await this.#open(), `${this.#process.name}/w${count}`, stop.signal);
       // `then()` creates a promise that has no handler until the end, so a worker's error is an unhandled rejection and
       // ends the process immediately.
       workers.push(worker.then());
@@ -142,16 +146,16 @@ class Service {
   }
 
   /** Runs one worker until `signal` has stopped it, and closes its connection. */
-  async #work(connection: Store, worker: string, signal: AbortSignal): Promise<void> {
+  async #runWorker(connection: Store, worker: string, signal: AbortSignal): Promise<void> {
     await using store = connection;
     const { record } = this.#process;
     let running = 0;
-    const perform = async (job: Job<Task>): Promise<void> => {
+    const handleJob = async (job: Job<Task>): Promise<void> => {
       const attemptRecord = (): Attempted => ({ name: job.value.name, worker, token: job.token, wallMs: Date.now() });
       running++;
       record('invoke', 'attempt', attemptRecord());
       try {
-        await this.#perform(store, job);
+        await this.#runJob(store, job);
         record('info', 'attempt', attemptRecord());
       } catch (error) {
         record('fail', 'attempt', attemptRecord());
@@ -168,14 +172,14 @@ class Service {
       runProbes(store, worker, this.#process, ended.signal),
       store
         .queue<Task>(QUEUE)
-        .work(perform, options)
+        .work(handleJob, options)
         .then(() => ended.abort()),
     ]);
   }
 
-  async #perform(store: Store, job: Job<Task>): Promise<void> {
+  async #runJob(store: Store, job: Job<Task>): Promise<void> {
     const { name, key, limit, failsOnce, forMs } = job.value;
-    await this.#hold({ what: key ?? `job ${name}`, limit }, job, forMs);
+    await this.#holdAndRecord({ what: key ?? `job ${name}`, limit }, job, forMs);
     if (failsOnce && job.attempt === 1) throw new Error('The first attempt fails on purpose.');
     // Ignores the job's signal on purpose: the fencing condition `held` alone must stop a stale attempt from writing.
     // The key's version counts the writes.
@@ -193,7 +197,7 @@ class Service {
     while (!ending.aborted) {
       try {
         await using lock = await this.#store.lock(LOCK, { ttl: TTL_MS, signal: ending });
-        await this.#hold({ what: 'the lock' }, lock, Math.random() * HOLD_MS);
+        await this.#holdAndRecord({ what: 'the lock' }, lock, Math.random() * HOLD_MS);
         const { succeeded, revision } = await this.#store.txn([lock.held], [put(LOCKED_KEY, String(lock.token))]);
         record(succeeded ? 'ok' : 'fail', 'write', { token: lock.token, revision } satisfies Written);
       } catch (error) {
@@ -207,7 +211,7 @@ class Service {
    * Simulates work, and records for how long the process knew that it was the holder. Each timestamp is taken before
    * the signal is checked, so a pause can only make the recorded interval too short.
    */
-  async #hold(
+  async #holdAndRecord(
     { what, limit }: Pick<Hold, 'what' | 'limit'>,
     { token, signal }: Pick<Job<Task>, 'token' | 'signal'>,
     forMs: number,
@@ -247,7 +251,7 @@ function randomJob(name: string, kind: Added['kind']): NewJob {
 function randomBacklog(batch: string): NewJob[] {
   const limit = [undefined, 1, 1, 3][Math.floor(Math.random() * 4)];
   const key = limit === undefined ? undefined : `backlog ${batch}`;
-  return Array.from({ length: BACKLOG_JOBS }, (_, at) => ({ name: `${batch}-${at}`, kind: 'bulk', batch, key, limit }));
+  return Array.from({ length: BACKLOG_JOBS }, (_, index) => ({ name: `${batch}-${index}`, kind: 'bulk', batch, key, limit }));
 }
 
 function randomTask({ name, key, limit }: NewJob): Task {
@@ -257,23 +261,23 @@ function randomTask({ name, key, limit }: NewJob): Task {
 
 async function readStored({ endpoints, signal }: EndedRun): Promise<Stored> {
   await using store = await retryUntilAnswered(() => connect(endpoints), signal);
-  const read = async (prefix: string): Promise<Stored['done']> => {
-    const found = new Map<string, { version: number; createRevision: number }>();
+  const readPrefix = async (prefix: string): Promise<Stored['done']> => {
+    const entries = new Map<string, { version: number; createRevision: number }>();
     for (let from = prefix, more = true; more; ) {
       const span = { from, to: `${prefix.slice(0, -1)}0` };
       const page = await retryUntilAnswered(() => store.range(span, { limit: PAGE_SIZE }), signal);
-      for (const entry of page.entries) found.set(entry.key.slice(prefix.length), entry);
+      for (const entry of page.entries) entries.set(entry.key.slice(prefix.length), entry);
       [from, more] = [`${page.entries.at(-1)?.key}\0`, page.more];
     }
-    return found;
+    return entries;
   };
   const queue = store.queue<Task>(QUEUE);
-  const names = async (list: () => Promise<readonly { readonly value: Task }[]>): Promise<string[]> =>
+  const listNames = async (list: () => Promise<readonly { readonly value: Task }[]>): Promise<string[]> =>
     (await retryUntilAnswered(list, signal)).map(({ value }) => value.name);
   return {
-    done: await read(DONE),
-    orders: new Set((await read(ORDERS)).keys()),
-    left: new Set([...(await names(() => queue.waiting({ limit: PAGE_SIZE }))), ...(await names(() => queue.running()))]),
-    failed: new Set(await names(() => queue.failed())),
+    done: await readPrefix(DONE),
+    orders: new Set((await readPrefix(ORDERS)).keys()),
+    left: new Set([...(await listNames(() => queue.waiting({ limit: PAGE_SIZE }))), ...(await listNames(() => queue.running()))]),
+    failed: new Set(await listNames(() => queue.failed())),
   };
 }

@@ -2,30 +2,30 @@
 import { once } from 'node:events';
 import { openSync, writeSync } from 'node:fs';
 import { ShiftedClock } from '../member/shifted-clock.ts';
-import type { ToProcess } from './chaos-process.ts';
+import type { ProcessStateMessage } from './chaos-process.ts';
 import { importWorkload, type Workload, type WorkloadEvent, type WorkloadProcess } from './workload.ts';
 
 const [path = '', eventsPath = ''] = process.argv.slice(2);
 // The system's monotonic clock is the same in all processes.
-const trueNs = process.hrtime.bigint.bind(process.hrtime);
+const unshiftedNs = process.hrtime.bigint.bind(process.hrtime);
 const clock = new ShiftedClock();
 clock.install();
 const ending = new AbortController();
 
-// A process never outlives the command.
+// Stdin closes when the parent exits, so this process never outlives it.
 process.stdin.once('end', () => process.exit(1)).resume();
 // Ctrl-C in a terminal also reaches this process. Ignore it, because the parent command decides when to stop.
 process.on('SIGINT', () => undefined);
-process.on('message', ({ clock: conditions, isEnding }: ToProcess) => {
+process.on('message', ({ clock: conditions, isEnding }: ProcessStateMessage) => {
   clock.conditions = conditions;
   if (isEnding) ending.abort();
 });
-const [{ name, endpoints, originMs }] = (await once(process, 'message')) as [ToProcess];
+const [{ name, endpoints, originMs }] = (await once(process, 'message')) as [ProcessStateMessage];
 
 const file = openSync(eventsPath, 'a');
 // A kill may have cut off the last line.
 writeSync(file, '\n');
-const nowMs = (): number => Number(trueNs() / 1_000n) / 1_000 - originMs;
+const nowMs = (): number => Number(unshiftedNs() / 1_000n) / 1_000 - originMs;
 const record: WorkloadProcess['record'] = (type, f, value) => {
   const event: WorkloadEvent = { process: name, type, f, value, atMs: nowMs() };
   writeSync(file, `${JSON.stringify(event)}\n`);

@@ -1,37 +1,40 @@
-/** The faults of workload processes. Each type has a definition with fields like those of the members' faults. */
+/**
+ * The faults that can be injected into workload processes. Each type has a definition that lists its fields, in the
+ * same form as the definitions of member faults.
+ */
 import { FAULTS, type FaultField } from '@polder/core/simulation';
 
 /**
- * `silent`: all bytes are held back. `answers`: requests arrive, but responses are held back. `reset`: all connections
- * are reset, including new ones.
+ * The ways to cut a process off from the members. `silent`: all bytes are held back. `answers`: requests arrive, but
+ * responses are held back. `reset`: all connections are reset, including new ones.
  */
-export const CUTS = ['silent', 'answers', 'reset'] as const;
-export type Cut = (typeof CUTS)[number];
+export const CUT_MODES = ['silent', 'answers', 'reset'] as const;
+export type CutMode = (typeof CUT_MODES)[number];
 
 export type ProcessFault = { readonly process: number } & (
   | { readonly type: 'killProcess' | 'startProcess' | 'pauseProcess' | 'resumeProcess' | 'reconnect' }
   /** Without `members`, the process is cut off from all of them. */
-  | { readonly type: 'cutOff'; readonly how: Cut; readonly members?: readonly number[] }
+  | { readonly type: 'cutOff'; readonly how: CutMode; readonly members?: readonly number[] }
   | { readonly type: 'shiftClock'; readonly driftPpm: number; readonly aheadMs: number }
 );
 
-interface FaultDefinition<OwnFault> {
+interface FaultDefinition<SpecificFault> {
   readonly fields: Readonly<Record<string, FaultField>>;
-  readonly repairs?: (fault: OwnFault) => boolean;
-  /** The description that follows "process 2". */
-  readonly sentence: (fault: OwnFault) => string;
+  readonly repairs?: (fault: SpecificFault) => boolean;
+  /** Returns the rest of a sentence that starts with the process, such as "is killed". */
+  readonly sentence: (fault: SpecificFault) => string;
 }
 
 const { member: process, driftPpm, stepMs: aheadMs } = FAULTS.clock.fields;
-const how: FaultField<Cut> = {
-  read: (given) => CUTS.find((cut) => cut === given),
+const how: FaultField<CutMode> = {
+  read: (value) => CUT_MODES.find((cut) => cut === value),
   text: 'silent, answers or reset',
   default: 'silent',
 };
 const members: FaultField<readonly number[]> = {
-  read: (given) =>
-    Array.isArray(given) && given.length > 0 && given.every((each) => process.read(each) !== undefined)
-      ? given
+  read: (value) =>
+    Array.isArray(value) && value.length > 0 && value.every((each) => process.read(each) !== undefined)
+      ? value
       : undefined,
   text: 'a list such as [1, 3]',
   isOptional: true,

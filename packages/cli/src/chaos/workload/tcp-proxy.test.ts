@@ -4,7 +4,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { TcpProxy } from './chaos-process.ts';
 
 /** Starts an echo server that stands in for a member, and two proxies to it. */
-async function open() {
+async function startProxies() {
   const received: string[] = [];
   const member = createServer((socket) => {
     socket.on('error', () => undefined);
@@ -12,37 +12,37 @@ async function open() {
   });
   await once(member.listen(0, '127.0.0.1'), 'listening');
   const { port } = member.address() as AddressInfo;
-  const [proxy, other] = await Promise.all([new TcpProxy(port).listen(), new TcpProxy(port).listen()]);
-  onTestFinished(() => [proxy, other, member].forEach((each) => void each.close()));
+  const [proxy, controlProxy] = await Promise.all([new TcpProxy(port).listen(), new TcpProxy(port).listen()]);
+  onTestFinished(() => [proxy, controlProxy, member].forEach((each) => void each.close()));
   const dial = ({ endpoint }: TcpProxy): Socket =>
     connect(Number(endpoint.split(':')[1]), '127.0.0.1').on('error', () => undefined);
   /** Completes a few round trips, after which earlier bytes have arrived unless they are held back. */
-  const roundTrips = async (): Promise<void> => {
-    const socket = dial(other).resume();
+  const completeRoundTrips = async (): Promise<void> => {
+    const socket = dial(controlProxy).resume();
     for (let i = 0; i < 3; i++) await Promise.all([once(socket, 'data'), socket.write('.')]);
   };
-  return { wire: proxy, heard: received, dial: () => dial(proxy), roundTrips };
+  return { proxy, received, dial: () => dial(proxy), roundTrips: completeRoundTrips };
 }
 
 test.each([
   ['silent', false],
   ['answers', true],
-] as const)('the cut "%s" holds back responses until it ends; the request arrives: %s', async (cut, arrives) => {
-  const { wire: proxy, heard: received, dial, roundTrips } = await open();
+] as const)('cut mode "%s" delays responses until reconnection (request delivered: %s)', async (cut, arrives) => {
+  const { proxy, received, dial, roundTrips: completeRoundTrips } = await startProxies();
   const socket = dial();
   await Promise.all([once(socket, 'data'), socket.write('before')]);
   const responses: string[] = [];
   socket.on('data', (bytes) => responses.push(String(bytes)));
   proxy.set(cut);
   socket.write('during');
-  await roundTrips();
+  await completeRoundTrips();
   expect([received.includes('during'), responses]).toEqual([arrives, []]);
   proxy.set(null);
   await expect.poll(() => responses).toEqual(['during']);
 });
 
-test('the cut "reset" closes both open and new connections', async () => {
-  const { wire: proxy, dial } = await open();
+test('cut mode "reset" closes both open and new connections', async () => {
+  const { proxy, dial } = await startProxies();
   const socket = dial();
   await Promise.all([once(socket, 'data'), socket.write('before')]);
   proxy.set('reset');

@@ -1,4 +1,4 @@
-/** The load that runs a user's workload: its processes, their faults, and its check. */
+/** Runs a user's workload: starts its processes, injects their faults, and calls its check. */
 import { existsSync, readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { messageOf } from '../../exit-code.ts';
@@ -11,27 +11,27 @@ import type { Interval, LoadedWorkload, WorkloadEvent, WorkloadVerdict } from '.
 
 const POLL_MS = 100;
 /**
- * How long processes may go without a successful operation after the last fault. Counted in polls, so that a suspended
- * machine does not use it up.
+ * How long processes may go without a successful operation after the last fault. Measured by counting polls, so that
+ * time during which the machine is suspended does not count.
  */
-const SILENT_LIMIT_MS = 180_000;
+const NO_PROGRESS_LIMIT_MS = 180_000;
 /** How long processes that still make progress may take to finish. */
-const ENDING_LIMIT_MS = 900_000;
+const FINISH_LIMIT_MS = 900_000;
 const CHECK_LIMIT_MS = 600_000;
 /** Reported findings are capped, because one bug often causes many. */
 const MAX_FINDINGS = 20;
 
-export class WorkloadLoad implements Load {
+export class WorkloadRunner implements Load {
   readonly #workload: LoadedWorkload;
   readonly #context: LoadContext;
   readonly #processes: ChaosProcess[] = [];
   readonly #originMs = monotonicMs();
-  readonly #calmPeriods: Interval[] = [];
+  readonly #faultFreePeriods: Interval[] = [];
   /** The start of the current fault-free period; null while a fault may be active. */
-  #calmSinceMs: number | null = 0;
+  #faultFreeSinceMs: number | null = 0;
   #successes = 0;
   #summary: readonly string[] = ['it was not checked'];
-  #isEnough = false;
+  #isConclusive = false;
   /** Whether the processes were stopped before they finished, which the workload's check would mistake for a bug. */
   #isCutShort = false;
 
@@ -46,7 +46,7 @@ export class WorkloadLoad implements Load {
 
   async start({ members }: ChaosCluster): Promise<void> {
     const { directory, onStopped } = this.#context;
-    const shared = {
+    const commonOptions = {
       path: this.#workload.path,
       directory,
       ports: members.map(({ entry }) => entry.clientPort),
@@ -55,40 +55,40 @@ export class WorkloadLoad implements Load {
     };
     for (let number = 1; number <= this.#workload.processes; number++) {
       const name = `p${number}`;
-      const options = { ...shared, onStopped: (lastLines: string) => onStopped(name, lastLines) };
+      const options = { ...commonOptions, onStopped: (lastLines: string) => onStopped(name, lastLines) };
       this.#processes.push(await ChaosProcess.start(name, options));
     }
   }
 
   async apply(fault: AnyFault): Promise<string | null> {
     if ('process' in fault) return (this.#processes[fault.process - 1] as ChaosProcess).apply(fault);
-    if (fault.type === 'heal' && fault.all === true) for (const each of this.#processes) each.repair();
+    if (fault.type === 'heal' && fault.all === true) for (const child of this.#processes) child.repair();
     return null;
   }
 
-  setCalm(isCalm: boolean): void {
+  setCalm(isFaultFree: boolean): void {
     const nowMs = monotonicMs() - this.#originMs;
-    if (!isCalm && this.#calmSinceMs !== null) this.#calmPeriods.push({ fromMs: this.#calmSinceMs, toMs: nowMs });
-    this.#calmSinceMs = isCalm ? (this.#calmSinceMs ?? nowMs) : null;
+    if (!isFaultFree && this.#faultFreeSinceMs !== null) this.#faultFreePeriods.push({ fromMs: this.#faultFreeSinceMs, toMs: nowMs });
+    this.#faultFreeSinceMs = isFaultFree ? (this.#faultFreeSinceMs ?? nowMs) : null;
   }
 
   async settle(): Promise<void> {
     const { signal, failures } = this.#context;
-    for (const each of this.#processes) each.end();
+    for (const child of this.#processes) child.end();
     this.setCalm(true);
-    const running = (): string[] => this.#processes.filter(({ isUp }) => isUp).map(({ name }) => name);
-    let [seen, silentMs] = [this.#successes, 0];
-    for (let waitedMs = 0; running().length > 0 && !signal.aborted; waitedMs += POLL_MS) {
+    const listRunning = (): string[] => this.#processes.filter(({ isUp }) => isUp).map(({ name }) => name);
+    let [lastSuccesses, stalledMs] = [this.#successes, 0];
+    for (let waitedMs = 0; listRunning().length > 0 && !signal.aborted; waitedMs += POLL_MS) {
       await sleep(POLL_MS);
-      [seen, silentMs] = [this.#successes, seen === this.#successes ? silentMs + POLL_MS : 0];
-      const names = running().join(', ');
-      if (silentMs > SILENT_LIMIT_MS) {
-        failures.push(`${names} did not end, and recorded no "ok" for ${SILENT_LIMIT_MS / 1_000} s without any fault.`);
+      [lastSuccesses, stalledMs] = [this.#successes, lastSuccesses === this.#successes ? stalledMs + POLL_MS : 0];
+      const names = listRunning().join(', ');
+      if (stalledMs > NO_PROGRESS_LIMIT_MS) {
+        failures.push(`${names} did not end, and recorded no "ok" for ${NO_PROGRESS_LIMIT_MS / 1_000} s without any fault.`);
         break;
       }
-      if (waitedMs > ENDING_LIMIT_MS) {
+      if (waitedMs > FINISH_LIMIT_MS) {
         this.#isCutShort = true;
-        this.#summary = [`it was not checked: ${names} still worked ${ENDING_LIMIT_MS / 1_000} s after the last fault`];
+        this.#summary = [`it was not checked: ${names} still worked ${FINISH_LIMIT_MS / 1_000} s after the last fault`];
         break;
       }
     }
@@ -107,25 +107,25 @@ export class WorkloadLoad implements Load {
       const aborted = new Promise<never>((_, reject) => signal.addEventListener('abort', () => reject(signal.reason)));
       const verdict = await Promise.race([
         aborted,
-        (async () => this.#workload.check({ events, calm: this.#calmPeriods, endpoints, signal }))(),
+        (async () => this.#workload.check({ events, calm: this.#faultFreePeriods, endpoints, signal }))(),
       ]);
       if (!isVerdict(verdict)) throw new Error('it must return an object such as { findings: [] }');
       const { findings, summary = [], isEnough = events.some(({ type }) => type === 'ok') } = verdict;
       failures.push(...findings.slice(0, MAX_FINDINGS));
       if (findings.length > MAX_FINDINGS) failures.push(`There are ${findings.length - MAX_FINDINGS} more findings.`);
-      [this.#summary, this.#isEnough] = [summary, isEnough];
+      [this.#summary, this.#isConclusive] = [summary, isEnough];
     } catch (error) {
       this.#summary = [`its check failed: ${messageOf(error)}`];
     }
   }
 
   async stop(): Promise<void> {
-    await Promise.all(this.#processes.map((each) => each.stop()));
+    await Promise.all(this.#processes.map((child) => child.stop()));
   }
 
   result(): LoadResult {
     const { name } = this.#workload;
-    return { workload: { name, summary: this.#summary, isEnough: this.#isEnough, events: this.#readEvents() } };
+    return { workload: { name, summary: this.#summary, isEnough: this.#isConclusive, events: this.#readEvents() } };
   }
 
   #readEvents(): WorkloadEvent[] {

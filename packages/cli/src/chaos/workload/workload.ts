@@ -4,13 +4,19 @@ import { resolve } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { CommandError, ExitCode, messageOf } from '../../exit-code.ts';
 
-/** The default export of a workload's module. The command imports the module, and so does each process. */
+/**
+ * The default export of a workload's module. Both the `polder chaos` process and each workload process import the
+ * module.
+ */
 export interface Workload {
   /** Number of processes. Default: 3. */
   readonly processes?: number;
-  /** Runs in each process, again after each kill. It must not end before `ending` is aborted. */
+  /**
+   * Runs in each workload process, and again whenever a killed process is restarted. It must not return before the
+   * `ending` signal is aborted.
+   */
   run(process: WorkloadProcess): Promise<void>;
-  /** Runs in the command, after the processes have ended and while the members still serve. */
+  /** Runs in the `polder chaos` process, after the workload processes have exited and while the cluster is still up. */
   check(run: EndedRun): Promise<WorkloadVerdict> | WorkloadVerdict;
 }
 
@@ -21,7 +27,10 @@ export interface WorkloadProcess {
   readonly endpoints: readonly string[];
   /** Aborted when all faults have ended. The process then finishes its work and returns from `run`. */
   readonly ending: AbortSignal;
-  /** Writes an event synchronously, so a kill cannot lose it. Events of type `ok` count as successful operations. */
+  /**
+   * Writes an event synchronously, so a kill cannot lose it. As in Jepsen, `f` is the name of the operation. Events of
+   * type `ok` count as successful operations.
+   */
   readonly record: (type: WorkloadEvent['type'], f: string, value: unknown) => void;
   /** Returns milliseconds on a clock that all processes share, and that no fault changes. */
   readonly nowMs: () => number;
@@ -77,10 +86,10 @@ const BUILT_IN: ReadonlyMap<string, string> = new Map([['jobs', '../../../dist/c
 
 /** `name` is a file or the name of a built-in workload. Throws a `CommandError` if it is invalid. */
 export async function loadWorkload(name: string): Promise<LoadedWorkload> {
-  const builtIn = BUILT_IN.get(name);
-  const path = builtIn === undefined ? resolve(name) : fileURLToPath(new URL(builtIn, import.meta.url));
-  const loadError = (what: string, cause?: unknown): CommandError =>
-    new CommandError(ExitCode.unknown, `Cannot run the workload ${name}: ${what}`, { cause });
+  const builtInPath = BUILT_IN.get(name);
+  const path = builtInPath === undefined ? resolve(name) : fileURLToPath(new URL(builtInPath, import.meta.url));
+  const loadError = (reason: string, cause?: unknown): CommandError =>
+    new CommandError(ExitCode.unknown, `Cannot run the workload ${name}: ${reason}`, { cause });
   if (!existsSync(path))
     throw loadError(`there is no such file. Name a module, or ${[...BUILT_IN.keys()].join(', ')}.`);
   const workload = await importWorkload(path).catch((cause: unknown) => {

@@ -11,7 +11,7 @@ import { type Discovery, discover } from './discovery.ts';
 import { type Exploration, isSuccess, type TriedRoute } from './explorer.ts';
 import { literal } from './literal.ts';
 import { Project } from './project.ts';
-import { isBroken, scenarioText } from './scenario-text.ts';
+import { isBroken, generateScenario } from './scenario-text.ts';
 import { findStartCommands } from './start.ts';
 
 export interface InitFlags {
@@ -70,7 +70,7 @@ export async function init(
     throw signal.aborted ? new CommandError(ExitCode.unknown, 'Interrupted. No file was written.', { cause }) : cause;
   }
   const exploration = discovery.exploration ?? guessExploration(discovery);
-  writeFileSync(path, scenarioText({ ...discovery, databases, exploration, setupFile }, toUrlLiteral));
+  writeFileSync(path, generateScenario({ ...discovery, databases, exploration, setupFile }, toUrlLiteral));
   const missing = isInstalled('@polder/testing', path) ? [] : ['@polder/testing'];
   const todo = [
     ...listTodo(discovery),

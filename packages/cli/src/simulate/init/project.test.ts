@@ -8,7 +8,7 @@ import { parseDocument, parseOpenApiRoutes } from './routes.ts';
 import { findStartCommands } from './start.ts';
 
 const createProject = (files: Parameters<typeof createFolder>[0]): Project => new Project(createFolder(files));
-const BOTH = { postgres: true, redis: true };
+const BOTH_DATABASES = { postgres: true, redis: true };
 
 test.each([
   ['node server.js', { file: 'server.js', args: [], env: {} }],
@@ -59,7 +59,7 @@ test('points addresses at the simulated servers, and copies no value from .env',
       'DB_HOST=localhost\nDB_PORT=5432\nREDIS_HOST=cache\nMAIL_HOST=mail\nJWT_SECRET=\nPOSTGRES_URL=127.0.0.1:5433',
     '.env': 'STORE=postgresql://admin:hunter2@example.com/live\nAPI_KEY=hunter2\nJWT_SECRET=hunter2',
   });
-  expect(findEnvironment(project, BOTH, {}).overrides).toEqual({
+  expect(findEnvironment(project, BOTH_DATABASES, {}).overrides).toEqual({
     DB_HOST: 'db',
     JWT_SECRET: expect.stringContaining('simulator'),
     POSTGRES_URL: 'db:5432',
@@ -70,7 +70,7 @@ test('points addresses at the simulated servers, and copies no value from .env',
 
 test('reads .env by reference if it fills blanks of the example, and redacts its values', () => {
   const project = createProject({ '.env.example': 'KEY=\nMODE=development', '.env': 'KEY=hunter2\nMODE=development' });
-  expect(findEnvironment(project, BOTH, {})).toMatchObject({
+  expect(findEnvironment(project, BOTH_DATABASES, {})).toMatchObject({
     files: ['.env.example', '.env'],
     inherited: { KEY: 'hunter2' },
   });
@@ -79,7 +79,7 @@ test('reads .env by reference if it fills blanks of the example, and redacts its
 
 test('fills in only those unset variables whose meaning is clear', () => {
   const names = ['DATABASE_URL', 'PGUSER', 'REDIS_URL', 'DEBUG', 'AWS_SECRET_ACCESS_KEY', 'MONGO_DB_URL', 'PORT'];
-  expect(Object.keys(fillVariables(names, BOTH))).toEqual(['DATABASE_URL', 'REDIS_URL', 'PORT']);
+  expect(Object.keys(fillVariables(names, BOTH_DATABASES))).toEqual(['DATABASE_URL', 'REDIS_URL', 'PORT']);
 });
 
 test('builds requests from an OpenAPI document, also with a recursive schema', () => {

@@ -5,7 +5,7 @@ import { join, relative, resolve, sep } from 'node:path';
 import { CommandError, ExitCode, messageOf } from '../../exit-code.ts';
 import { readTextFile } from '../../files/text-file.ts';
 
-const ENDINGS = ['', '.js', '.mjs', '.cjs', '.ts', '.mts', '.cts'];
+const EXTENSIONS = ['', '.js', '.mjs', '.cjs', '.ts', '.mts', '.cts'];
 const OUTPUT_FOLDERS = ['dist', 'build', 'out', 'lib'];
 /** Folders whose migrations and API descriptions are copies, or belong to something else. */
 const SKIPPED_FOLDERS = /^(?:\..*|node_modules|dist|build|out|coverage|tests?|__tests__|fixtures)$/;
@@ -48,7 +48,10 @@ export class Project {
     return readTextFile(resolve(this.folder, path));
   }
 
-  /** Returns the absolute file of a package as the service, or one of these dependents, would `require` it. */
+  /**
+   * Resolves a package to its absolute entry file, as `require` would from one of the `dependents` packages or from the
+   * service itself.
+   */
   resolvePackage(name: string, dependents: readonly string[] = []): string | null {
     const importers = [
       ...dependents.flatMap((each) => this.resolvePackage(each) ?? []),
@@ -66,7 +69,7 @@ export class Project {
 
   /** Returns the file that an import of this path resolves to, or null. */
   moduleAt(path: string): string | null {
-    const paths = [path, join(path, 'index')].flatMap((stem) => ENDINGS.map((ending) => stem + ending));
+    const paths = [path, join(path, 'index')].flatMap((stem) => EXTENSIONS.map((extension) => stem + extension));
     const found = [...paths, path.replace(/js$/, 'ts')].find((each) => this.has(each));
     return found === undefined ? null : relative(this.folder, resolve(this.folder, found)).split(sep).join('/');
   }
@@ -76,11 +79,11 @@ export class Project {
    * stale. The exception is a project with decorators, whose metadata only its own compiler emits correctly.
    */
   variantsOf(path: string): string[] {
-    const plain = path.replace(/^\.\//, '').replace(/\/$/, '/index');
-    const [, inside] = new RegExp(`^(?:${OUTPUT_FOLDERS.join('|')})/(.*?)(?:\\.[cm]?js)?$`).exec(plain) ?? [];
+    const normalizedPath = path.replace(/^\.\//, '').replace(/\/$/, '/index');
+    const [, pathInOutput] = new RegExp(`^(?:${OUTPUT_FOLDERS.join('|')})/(.*?)(?:\\.[cm]?js)?$`).exec(normalizedPath) ?? [];
     const sources =
-      inside === undefined ? [] : [`src/${inside}.ts`, `${inside}.ts`, `src/${inside}.mts`, `${inside}.mts`];
-    const source = [...sources, plain].map((each) => this.moduleAt(each)).find((each) => each !== null);
+      pathInOutput === undefined ? [] : [`src/${pathInOutput}.ts`, `${pathInOutput}.ts`, `src/${pathInOutput}.mts`, `${pathInOutput}.mts`];
+    const source = [...sources, normalizedPath].map((each) => this.moduleAt(each)).find((each) => each !== null);
     if (source === undefined) return [];
     if (!/\.[cm]?ts$/.test(source)) return [source];
     const stem = source.replace(/ts$/, 'js');

@@ -1,4 +1,7 @@
-/** The reports that the agent in the simulated process sends to the probe. */
+/**
+ * `polder simulate --init` runs the user's service with an agent preloaded (`agent.ts`). These are the reports that the
+ * agent sends back about what the service does.
+ */
 
 export const REPORT_PREFIX = 'polder-init-report ';
 

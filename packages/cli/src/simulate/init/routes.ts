@@ -1,4 +1,4 @@
-/** Turns what frameworks and OpenAPI documents declare into requests. */
+/** Converts the routes that frameworks and OpenAPI documents declare into example requests. */
 import { exampleFromSchema, resolveReference } from './examples.ts';
 import type { DeclaredRoute } from './report.ts';
 
@@ -36,7 +36,10 @@ export function routeKey({ method, path }: Route): string {
   return `${method} ${path.replace(/\?.*/, '').replace(/:\w+/g, ':')}`;
 }
 
-/** Merges documented routes into those of the framework. The document may omit their mount prefix. */
+/**
+ * Merges the routes of an OpenAPI document into those that the framework declares. The document may omit the prefix
+ * under which they are mounted.
+ */
 export function mergeRoutes(declared: readonly Route[], documented: readonly Route[]): Route[] {
   const routes = new Map(declared.map((route) => [routeKey(route), route]));
   for (const route of documented) {

@@ -11,7 +11,7 @@ export interface Plan {
   readonly environment: Environment;
   readonly databases: Databases;
   readonly exploration: Exploration;
-  /** The module that migrates, or null. Like all paths of a plan, it is relative to the project. */
+  /** The module that runs the database migrations, or null. Like all paths in a plan, it is relative to the project. */
   readonly setupFile: string | null;
 }
 
@@ -23,7 +23,7 @@ export function isBroken({ status }: TriedRoute): boolean {
 }
 
 /** `toUrlLiteral` turns a project path into a string literal with its URL relative to the scenario. */
-export function scenarioText(plan: Plan, toUrlLiteral: (path: string) => string): string {
+export function generateScenario(plan: Plan, toUrlLiteral: (path: string) => string): string {
   const { databases, environment, exploration } = plan;
   const names = ['check', 'crash', 'direct', 'disk', 'pause', 'program', 'scenario', 'seconds', 'swarm'];
   const servers = (['postgres', 'redis'] as const).filter((name) => databases[name]);
@@ -37,17 +37,17 @@ export function scenarioText(plan: Plan, toUrlLiteral: (path: string) => string)
   ];
   return `${joinLines(imports)}
 
-${routesText(exploration.routes)}
+${generateRoutes(exploration.routes)}
 
 ${joinLines([
   readsFiles && `const root = new URL(${toUrlLiteral('')}, import.meta.url);`,
   readsFiles && "const read = (file) => readFileSync(new URL(file, root), 'utf8');",
-  schemaText(databases),
+  generateSchema(databases),
   readsFiles && '',
-  programText(plan, toUrlLiteral),
+  generateProgram(plan, toUrlLiteral),
 ])}
 
-${requestText(exploration)}
+${generateRequests(exploration)}
 
 const requests = direct('requests', 'none', ({ draw, fresh, known }) => {
   const { method, path, body = null } = routes[draw(routes.length)];
@@ -77,15 +77,15 @@ function joinLines(lines: readonly (string | false)[]): string {
   return lines.filter((line) => line !== false).join('\n');
 }
 
-function routeText({ method, path, body }: Route): string {
+function generateRoute({ method, path, body }: Route): string {
   return literal({ method, path, ...(body !== undefined && { body }) });
 }
 
-function routesText(routes: readonly TriedRoute[]): string {
-  const keepsAll = routes.every(isBroken);
+function generateRoutes(routes: readonly TriedRoute[]): string {
+  const areAllBroken = routes.every(isBroken);
   const lines = routes.map((route) => {
     const remark = isSuccess(route) ? '' : ` // ${route.status ?? 'No response:'} ${route.detail}`.trimEnd();
-    return `  ${isBroken(route) && !keepsAll ? '// ' : ''}${routeText(route)},${remark}`;
+    return `  ${isBroken(route) && !areAllBroken ? '// ' : ''}${generateRoute(route)},${remark}`;
   });
   return `// What clients ask. {n} becomes a new number. A parameter such as :id comes from the latest response for the path before it,
 // or else is 1, 2 or 3. A comment shows the response to a trial request that did not succeed.
@@ -94,7 +94,7 @@ ${lines.join('\n')}
 ];`;
 }
 
-function schemaText({ sql }: Databases): string | false {
+function generateSchema({ sql }: Databases): string | false {
   if (sql === null) return false;
   if (!sql.glob.includes('*')) return `const schema = read(${literal(sql.glob)});`;
   return `const schema = globSync(${literal(sql.glob)}, { cwd: fileURLToPath(root) })
@@ -102,7 +102,7 @@ function schemaText({ sql }: Databases): string | false {
   .map((file) => read(file)${sql.hasDownSections ? `.split(${DOWN_SECTION})[0]` : ''});`;
 }
 
-function programText(
+function generateProgram(
   { start, environment, databases, exploration, setupFile }: Plan,
   toUrlLiteral: (path: string) => string,
 ): string {
@@ -139,16 +139,16 @@ function programText(
   ]);
 }
 
-function requestText({ port, login }: Exploration): string {
+function generateRequests({ port, login }: Exploration): string {
   return `const withNumber = (body, n) => JSON.parse(JSON.stringify(body).replaceAll('{n}', n));
 
 function send(fetch, { method, path, body }, headers = {}) {
   const json = body === null ? {} : { headers: { ...headers, 'content-type': 'application/json' }, body: JSON.stringify(body) };
   return fetch(\`http://localhost:${port}\${path}\`, { method, headers, redirect: 'manual', ...json });
-}${login === null ? '' : `\n\n${loginText(login)}`}`;
+}${login === null ? '' : `\n\n${generateLogin(login)}`}`;
 }
 
-function loginText({ register, login, token }: Login): string {
+function generateLogin({ register, login, token }: Login): string {
   const access = token?.path.map((name) => (/^[a-z_]\w*$/i.test(name) ? `.${name}` : `[${literal(name)}]`)).join('');
   const headers =
     token === null

@@ -12,7 +12,7 @@ export interface StartCommand {
 }
 
 const SCRIPTS = ['start', 'start:prod', 'serve', 'dev', 'start:dev'];
-const USUAL_FILES = ['server', 'src/server', 'index', 'src/index', 'app', 'src/app', 'main', 'src/main'];
+const COMMON_ENTRY_FILES = ['server', 'src/server', 'index', 'src/index', 'app', 'src/app', 'main', 'src/main'];
 const RUNNERS = /^(?:node|nodemon|tsx|ts-node(?:-dev|-esm)?|babel-node|bun|pm2(?:-runtime)?|nest|fastify)$/;
 /** Flags of these runners whose value is the next word. */
 const FLAG_WITH_VALUE = /^(?:-[rewP]|--(?:require|import|loader|env-file|ext|ignore|project|tsconfig|watch-path))$/;
@@ -20,27 +20,27 @@ const FLAG_WITH_VALUE = /^(?:-[rewP]|--(?:require|import|loader|env-file|ext|ign
 const MAX_DEPTH = 5;
 
 /**
- * Returns the ways to start the service, the best first. Throws a `CommandError` if there is none. `given` is a file that the
- * user has named.
+ * Returns the ways to start the service, the best first. Throws a `CommandError` if there is none. `namedFile` is the
+ * entry file, if the user has specified one.
  */
-export function findStartCommands(project: Project, given?: string): [StartCommand, ...StartCommand[]] {
-  const plain = (path: string, origin: string): StartCommand[] =>
+export function findStartCommands(project: Project, namedFile?: string): [StartCommand, ...StartCommand[]] {
+  const toCommands = (path: string, origin: string): StartCommand[] =>
     project.variantsOf(path).map((file) => ({ file, args: [], env: {}, origin }));
   const candidates =
-    given === undefined
+    namedFile === undefined
       ? [
           ...SCRIPTS.map((name) => findInScript(project, name, 0)),
-          project.main === null ? [] : plain(project.main, '"main" of package.json'),
-          ...USUAL_FILES.map((path) => plain(path, 'guessed by its name')),
+          project.main === null ? [] : toCommands(project.main, '"main" of package.json'),
+          ...COMMON_ENTRY_FILES.map((path) => toCommands(path, 'guessed by its name')),
         ]
-      : [plain(given, 'as given').filter(({ file }) => file === project.moduleAt(given)), plain(given, 'as given')];
+      : [toCommands(namedFile, 'as given').filter(({ file }) => file === project.moduleAt(namedFile)), toCommands(namedFile, 'as given')];
   const [first, ...others] = candidates.find(({ length }) => length > 0) ?? [];
   if (first !== undefined) return [first, ...others];
-  const what =
-    given === undefined
+  const reason =
+    namedFile === undefined
       ? `${project.folder} has no service: no script of package.json starts a file with Node, and there is no server.js, index.js or the like`
-      : `${given} does not exist`;
-  throw new CommandError(ExitCode.unknown, `${what}. Name the file that listens, as in --init src/server.ts.`);
+      : `${namedFile} does not exist`;
+  throw new CommandError(ExitCode.unknown, `${reason}. Name the file that listens, as in --init src/server.ts.`);
 }
 
 /**
@@ -51,16 +51,16 @@ function findInScript(project: Project, name: string, depth: number): StartComma
   if (script === undefined || depth > MAX_DEPTH) return [];
   for (const command of script.split(/&&|\|\|?|;/).reverse()) {
     const words = (command.match(/(?:"[^"]*"|'[^']*'|[^\s"'])+/g) ?? []).map((word) => word.replace(/["']/g, ''));
-    const at = words.findIndex((word) => RUNNERS.test(word) || /^(?:npm|pnpm|yarn)$/.test(word));
-    if (at < 0) continue;
+    const runnerIndex = words.findIndex((word) => RUNNERS.test(word) || /^(?:npm|pnpm|yarn)$/.test(word));
+    if (runnerIndex < 0) continue;
     // Only a shell knows the value of a word with a dollar sign.
-    const settings = words.slice(0, at).flatMap((word) => (/^\w+=[^$`]*$/.test(word) ? [word.split(/=(.*)/s, 2)] : []));
-    const [runner = '', ...rest] = words.slice(at);
+    const assignments = words.slice(0, runnerIndex).flatMap((word) => (/^\w+=[^$`]*$/.test(word) ? [word.split(/=(.*)/s, 2)] : []));
+    const [runner = '', ...rest] = words.slice(runnerIndex);
     const commands = RUNNERS.test(runner)
       ? parseRunnerArgs(project, runner, rest).map((each) => ({ ...each, env: {}, origin: `the script "${name}"` }))
       : findInScript(project, rest.find((word) => word !== 'run' && !word.startsWith('-')) ?? '', depth + 1);
     if (commands.length > 0)
-      return commands.map((each) => ({ ...each, env: { ...Object.fromEntries(settings), ...each.env } }));
+      return commands.map((each) => ({ ...each, env: { ...Object.fromEntries(assignments), ...each.env } }));
   }
   return [];
 }
@@ -72,7 +72,7 @@ function parseRunnerArgs(
 ): Pick<StartCommand, 'file' | 'args'>[] {
   const withArgs = (path: string, args: readonly string[]) => project.variantsOf(path).map((file) => ({ file, args }));
   if (runner === 'nest') return withArgs('src/main', []);
-  // An application from Fastify's generator is a plugin, for which the command listens.
+  // An application from Fastify's generator is only a plugin, so the Fastify CLI is the program that listens.
   if (runner === 'fastify')
     return withArgs(
       'node_modules/fastify-cli/cli.js',
