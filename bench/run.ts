@@ -1,6 +1,6 @@
 /**
- * `npm run bench -- [PART ...] [--json] [--quick]`. See options.ts for part-specific flags, and run `npm run build`
- * first. Parts that write figures run only when named explicitly.
+ * `npm run bench -- [NAME ...] [--json] [--quick]`. See options.ts for the flags of individual benchmarks, and run `npm
+ * run build` first. Benchmarks that write chart files run only when named explicitly.
  */
 import { cpus, loadavg } from 'node:os';
 import { benchAnomalies, formatAnomalies } from './anomalies.ts';
@@ -46,14 +46,14 @@ import { benchSize } from './size/size.ts';
 import { benchSqlite, formatSqlite, formatSqliteTable } from './sqlite.ts';
 import { benchStorage, formatStorage } from './storage.ts';
 
-interface Part {
-  /** Whether the part runs when no part is named on the command line. */
+interface Benchmark {
+  /** Whether the benchmark runs when none is named on the command line. */
   readonly usual: boolean;
   /** Returns the data for `--json`, and prints the human-readable report with `print`. */
   readonly run: (print: (text: string) => void, quick: boolean, options: BenchOptions) => unknown;
 }
 
-const PARTS: ReadonlyMap<string, Part> = new Map([
+const BENCHMARKS: ReadonlyMap<string, Benchmark> = new Map([
   ['kv', { usual: true, run: withTable(benchKv, formatKv, formatKvTable) }],
   ['against', { usual: false, run: withTable(benchAgainst, formatAgainstTable, formatAgainstTable) }],
   ['cpu-against', { usual: false, run: withTable(benchCpuAgainst, formatCpuAgainstTable, formatCpuAgainstTable) }],
@@ -162,12 +162,14 @@ const PARTS: ReadonlyMap<string, Part> = new Map([
   ['figure-16', { usual: false, run: (print) => printReport(benchElections(progress), formatElections, print) }],
 ]);
 
-/** Creates the runner of a part that prints a Markdown table instead of its usual report when `--markdown` is set. */
+/**
+ * Creates the runner of a benchmark that prints a Markdown table instead of its usual report when `--markdown` is set.
+ */
 function withTable<Report>(
   bench: (print: (line: string) => void, quick: boolean, options: BenchOptions) => Promise<Report>,
   format: (report: Report) => string,
   formatTable: (report: Report) => string,
-): Part['run'] {
+): Benchmark['run'] {
   return async (print, quick, options) =>
     printReport(await bench(progress, quick, options), options.markdown ? formatTable : format, print);
 }
@@ -185,8 +187,8 @@ function printReport<Report>(report: Report, format: (report: Report) => string,
 async function main(args: readonly string[]): Promise<void> {
   const { parts: named, options } = parseOptions(args);
   const { json, quick } = options;
-  const unknownPart = named.find((arg) => !PARTS.has(arg));
-  if (unknownPart !== undefined) throw new Error(`"${unknownPart}" is not a benchmark: ${[...PARTS.keys()].join(', ')}`);
+  const unknownName = named.find((arg) => !BENCHMARKS.has(arg));
+  if (unknownName !== undefined) throw new Error(`"${unknownName}" is not a benchmark: ${[...BENCHMARKS.keys()].join(', ')}`);
   const print = (text: string): void => {
     if (!json) console.log(text);
   };
@@ -195,7 +197,7 @@ async function main(args: readonly string[]): Promise<void> {
   const load = machine.load.map((each) => each.toFixed(2)).join(' ');
   print(`${machine.cores} x ${machine.cpu}, Node ${machine.node}, load before: ${load}`);
   const reports: Record<string, unknown> = { machine };
-  for (const [name, { usual, run }] of PARTS) {
+  for (const [name, { usual, run }] of BENCHMARKS) {
     if (named.length === 0 ? usual : named.includes(name)) reports[name] = await run(print, quick, options);
   }
   if (json) console.log(JSON.stringify(reports, null, 2));

@@ -1,4 +1,7 @@
-/** A process that runs one row of `simulator.ts` with the packages of one checkout. It runs the seeds that its parent sends. */
+/**
+ * A child process that runs one benchmark of `simulator.ts` with the packages of one checkout. Its parent sends it the
+ * seeds to run.
+ */
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import type { CampaignReport } from '@polder/core/simulation';
@@ -28,14 +31,14 @@ const SEARCHES = {
   paxos: core.generalPaxos,
   pbft: core.generalPbft,
   registers: core.generalRegisters,
-  production,
-  idle,
+  production: createProductionSearch,
+  idle: createIdleSearch,
 } satisfies Record<string, () => Search>;
 
 export type Row = keyof typeof SEARCHES;
 
 /** Raft with production settings: three clients, election timeouts of 1 to 2 s, and runs of 60 s. */
-function production(): Search {
+function createProductionSearch(): Search {
   return generalRaft(
     { timing: {} },
     {
@@ -51,7 +54,7 @@ function production(): Search {
 }
 
 /** A single cluster without clients. Instead of starting a new run, each seed advances it by 100 s. */
-function idle(): Search {
+function createIdleSearch(): Search {
   const simulation = new Simulation({ protocol: raft(MEMBERS, { timing: {} }), seed: 1 });
   return {
     run: ({ seeds }) => {
@@ -65,9 +68,9 @@ function idle(): Search {
 const search: Search = SEARCHES[row as Row]();
 
 process.on('message', (seeds: Seeds) => {
-  const before = process.cpuUsage();
+  const cpuAtStart = process.cpuUsage();
   const { events, simulatedUs, violations } = search.run(seeds);
-  const { user, system } = process.cpuUsage(before);
+  const { user, system } = process.cpuUsage(cpuAtStart);
   if (violations.length > 0) throw new Error(`seed ${violations[0]?.seed}: ${violations[0]?.sentence}`);
   process.send?.({ events, simulatedUs, cpuUs: user + system } satisfies Turn);
 });

@@ -31,12 +31,12 @@ interface Measurement {
 export async function benchSimulator({ quick, against, rows }: BenchOptions): Promise<readonly Measurement[]> {
   const subject = resolve(import.meta.dirname, 'simulator-subject.ts');
   // Warm up first: V8 needs a few seconds to optimize the simulator, which is negligible in a real search.
-  const lengths = quick ? { warmUps: 2, counted: 4 } : { warmUps: 15, counted: 15 };
+  const sliceCounts = quick ? { warmUps: 2, counted: 4 } : { warmUps: 15, counted: 15 };
   const report: Measurement[] = [];
   for (const row of selectNames(Object.keys(ROWS) as Row[], rows, '--row')) {
-    const slices = await runAlternating<Turn>({ subject, args: [row], against, seeds: ROWS[row].seeds, ...lengths });
-    const [own = [], other = []] = slices;
-    const ratios = other.map((slice, i) => computeSpeed([own[i] as Turn]).eventsPerSecond / computeSpeed([slice]).eventsPerSecond);
+    const slices = await runAlternating<Turn>({ subject, args: [row], against, seeds: ROWS[row].seeds, ...sliceCounts });
+    const [current = [], baseline = []] = slices;
+    const ratios = baseline.map((slice, i) => computeSpeed([current[i] as Turn]).eventsPerSecond / computeSpeed([slice]).eventsPerSecond);
     report.push({ row, speeds: slices.map(computeSpeed), ratios: ratios.sort((a, b) => a - b) });
   }
   return report;
@@ -56,10 +56,10 @@ export function formatSimulator(report: readonly Measurement[]): string {
 }
 
 function formatLine({ row, speeds, ratios }: Measurement): string {
-  const [own, other] = speeds as readonly [Speed, Speed?];
-  const line = `  ${ROWS[row].title}: ${Math.round(own.eventsPerSecond)} events, ${Math.round(own.simulatedPerSecond)} simulated seconds`;
-  if (other === undefined) return line;
-  const all = [own.eventsPerSecond / other.eventsPerSecond, ratios[0], ratios.at(-1)];
-  const [ratio, min, max] = all.map((each) => each?.toFixed(2));
-  return `${line}; ${ratio} times the other checkout's ${Math.round(other.eventsPerSecond)} events, ${min} to ${max} in ${ratios.length} pairs`;
+  const [current, baseline] = speeds as readonly [Speed, Speed?];
+  const line = `  ${ROWS[row].title}: ${Math.round(current.eventsPerSecond)} events, ${Math.round(current.simulatedPerSecond)} simulated seconds`;
+  if (baseline === undefined) return line;
+  const values = [current.eventsPerSecond / baseline.eventsPerSecond, ratios[0], ratios.at(-1)];
+  const [ratio, min, max] = values.map((each) => each?.toFixed(2));
+  return `${line}; ${ratio} times the other checkout's ${Math.round(baseline.eventsPerSecond)} events, ${min} to ${max} in ${ratios.length} pairs`;
 }

@@ -18,7 +18,10 @@ import type { BenchOptions } from './options.ts';
 const CALLERS = [1, 16, 64] as const;
 
 export interface SqliteReport {
-  /** The name of the baseline for the ratios. */
+  /**
+   * The name of the baseline. In each row, `what` names the workload, and `timesPlain` is the throughput as a ratio to
+   * this baseline.
+   */
   readonly other: string;
   readonly rows: readonly { readonly what: string; readonly perSecond: number; readonly timesPlain: number }[];
   readonly memoryFileSystem: boolean;
@@ -36,7 +39,7 @@ async function transactionsPerSecond(trio: Trio, callers: number, forMs: number)
   return latenciesMs.length / seconds;
 }
 
-function getSqliteOperations({ leader: { reads, writeRandom } }: Trio): Required<Pick<Embedded, 'reads' | 'writeRandom'>> {
+function requireSqliteOperations({ leader: { reads, writeRandom } }: Trio): Required<Pick<Embedded, 'reads' | 'writeRandom'>> {
   if (reads === undefined || writeRandom === undefined) throw new Error('this member runs SQLite');
   return { reads, writeRandom };
 }
@@ -52,13 +55,13 @@ const WORKLOADS: readonly Workload[] = [
   {
     what: 'random keys, 64 in flight',
     onTrio: (trio, forMs) =>
-      transactionsPerSecond({ ...trio, leader: { ...trio.leader, write: getSqliteOperations(trio).writeRandom } }, 64, forMs),
+      transactionsPerSecond({ ...trio, leader: { ...trio.leader, write: requireSqliteOperations(trio).writeRandom } }, 64, forMs),
     onPlain: (localSqlite, forMs) => localSqlite.randomWritesPerSecond(forMs),
   },
   ...[false, true].map(
     (local): Workload => ({
       what: local ? 'local reads' : 'linearizable reads, 64 in flight',
-      onTrio: (trio, forMs) => readsPerSecond(getSqliteOperations(trio).reads, local ? { local } : {}, forMs),
+      onTrio: (trio, forMs) => readsPerSecond(requireSqliteOperations(trio).reads, local ? { local } : {}, forMs),
       onPlain: (localSqlite, forMs) => localSqlite.readsPerSecond(forMs),
     }),
   ),
@@ -76,14 +79,14 @@ export async function benchSqlite(
   const samples = WORKLOADS.map((workload) => ({ ...workload, rates: [] as number[], ratios: [] as number[] }));
   try {
     if (against !== null) trios.push(await startTrio('sqlite', against));
-    const [own, other] = trios as [Trio, Trio?];
+    const [ownCluster, otherCluster] = trios as [Trio, Trio?];
     for (const trio of trios) await measureSlice(trio, 64, 3 * sliceMs);
     for (let round = 1; round <= rounds; round++) {
       progress(`measuring round ${round}`);
       for (const { onTrio, onPlain, rates, ratios } of samples) {
-        const rate = await onTrio(own, sliceMs);
+        const rate = await onTrio(ownCluster, sliceMs);
         rates.push(rate);
-        ratios.push(rate / (other === undefined ? onPlain(localSqlite, sliceMs) : await onTrio(other, sliceMs)));
+        ratios.push(rate / (otherCluster === undefined ? onPlain(localSqlite, sliceMs) : await onTrio(otherCluster, sliceMs)));
       }
     }
   } finally {
@@ -99,7 +102,7 @@ export async function benchSqlite(
   return { other: against === null ? '`node:sqlite` alone' : 'the other checkout', rows, memoryFileSystem, load };
 }
 
-const READ = 'select value from bench where id = ?';
+const READ_QUERY = 'select value from bench where id = ?';
 
 async function readsPerSecond(
   db: Pick<ReplicatedSqlite, 'read'>,
@@ -109,7 +112,7 @@ async function readsPerSecond(
   const endMs = performance.now() + forMs;
   let count = 0;
   const read = async (): Promise<void> => {
-    for (; performance.now() < endMs; count++) await db.read((sql) => sql.prepare(READ).get(count % 10_000), readOptions);
+    for (; performance.now() < endMs; count++) await db.read((sql) => sql.prepare(READ_QUERY).get(count % 10_000), readOptions);
   };
   await Promise.all(Array.from({ length: 64 }, read));
   return (count * 1_000) / forMs;
@@ -127,20 +130,20 @@ class LocalSqlite {
 
   writesPerSecond(forMs: number): number {
     const put = this.#database.prepare('insert or replace into bench values (?, ?)');
-    return this.#perSecond(forMs, (count) => put.run(count % 10_000, new Uint8Array(256)));
+    return this.#measureRate(forMs, (count) => put.run(count % 10_000, new Uint8Array(256)));
   }
 
   randomWritesPerSecond(forMs: number): number {
     const insert = this.#database.prepare('insert into scattered values (?, random(), ?)');
-    return this.#perSecond(forMs, () => insert.run(randomUUID(), new Uint8Array(256)));
+    return this.#measureRate(forMs, () => insert.run(randomUUID(), new Uint8Array(256)));
   }
 
   readsPerSecond(forMs: number): number {
-    const get = this.#database.prepare(READ);
-    return this.#perSecond(forMs, (count) => get.get(count % 10_000));
+    const get = this.#database.prepare(READ_QUERY);
+    return this.#measureRate(forMs, (count) => get.get(count % 10_000));
   }
 
-  #perSecond(forMs: number, work: (count: number) => void): number {
+  #measureRate(forMs: number, work: (count: number) => void): number {
     const startMs = performance.now();
     let count = 0;
     for (; performance.now() < startMs + forMs; count++) work(count);
@@ -152,13 +155,13 @@ class LocalSqlite {
   }
 }
 
-export function formatSqliteTable({ other, rows, load }: SqliteReport): string {
+export function formatSqliteTable({ other: otherCluster, rows, load }: SqliteReport): string {
   const lines = rows.map(({ what, perSecond, timesPlain }) => [
     what,
     formatInteger(perSecond),
     formatCompact(timesPlain),
   ]);
-  const table = markdownTable(['', 'per second', `times ${other}`], lines);
+  const table = markdownTable(['', 'per second', `times ${otherCluster}`], lines);
   return `${table}\n\nLoad of the machine at the end: ${load.toFixed(1)}`;
 }
 

@@ -12,7 +12,7 @@ import { requestsOf } from './kv/requests.ts';
 /** LMDB stores values above 2 kB in overflow pages of 4 kB with a 24-byte header. */
 const VALUE_BYTES = Number(process.env['POLDER_BENCH_VALUE_BYTES'] ?? 1_024);
 const CALLERS = 64;
-const SAMPLE_MS = 200;
+const SAMPLE_INTERVAL_MS = 200;
 const READS = 10_000;
 
 interface Memory {
@@ -34,6 +34,7 @@ export interface StorageReport {
   readonly restartMs: number;
   /** Mean latency of sequential linearizable reads of random keys after the restart. */
   readonly readUs: number;
+  /** Memory after the restart and the reads. */
   readonly restarted: Memory;
   readonly storeBytes: number;
   readonly logBytes: number;
@@ -78,36 +79,36 @@ export async function benchStorage(progress: (line: string) => void): Promise<St
 }
 
 export function formatStorage(report: StorageReport): string {
-  const mib = (bytes: number): string => `${(bytes / 1024 / 1024).toFixed(0)} MiB`;
-  const memory = ({ anonymousBytes, fileBytes }: Memory): string =>
-    `${mib(anonymousBytes)} its own, ${mib(fileBytes)} pages of files`;
+  const formatMib = (bytes: number): string => `${(bytes / 1024 / 1024).toFixed(0)} MiB`;
+  const formatMemory = ({ anonymousBytes, fileBytes }: Memory): string =>
+    `${formatMib(anonymousBytes)} its own, ${formatMib(fileBytes)} pages of files`;
   return [
-    `${mib(report.dataBytes)} in ${report.keys} keys, one member, heap limited to ${mib(report.heapLimitBytes)}`,
+    `${formatMib(report.dataBytes)} in ${report.keys} keys, one member, heap limited to ${formatMib(report.heapLimitBytes)}`,
     `filled        ${(report.fillMs / 1_000).toFixed(1)} s, ${report.putsPerSecond.toFixed(0)} puts/s by ${CALLERS} callers`,
-    `memory then   at most ${memory(report.whileFilled)}`,
-    `on disk       store ${mib(report.storeBytes)}, log ${mib(report.logBytes)}`,
+    `memory then   at most ${formatMemory(report.whileFilled)}`,
+    `on disk       store ${formatMib(report.storeBytes)}, log ${formatMib(report.logBytes)}`,
     `restart       ${(report.restartMs / 1_000).toFixed(2)} s from kill -9 to the first acknowledged write`,
     `reads         ${report.readUs.toFixed(0)} us each, at random, one after the other`,
-    `memory then   ${memory(report.restarted)}`,
+    `memory then   ${formatMemory(report.restarted)}`,
   ].join('\n');
 }
 
 async function fill(member: ProcessMember, keys: number, progress: (line: string) => void): Promise<void> {
   const connection = await Http2Connection.connect(member.host, member.clientPort, () => undefined);
   const { path, at } = requestsOf('put', Buffer.alloc(VALUE_BYTES, 'x'));
-  let next = 0;
-  let failed = 0;
-  const caller = async (): Promise<void> => {
-    while (next < keys) {
-      const key = next++;
+  let nextKey = 0;
+  let failureCount = 0;
+  const runCaller = async (): Promise<void> => {
+    while (nextKey < keys) {
+      const key = nextKey++;
       if (key % 100_000 === 0 && key > 0) progress(`${key} keys`);
       const bytes = await new Promise<number | null>((resolve) => connection.call(path, at(key), resolve));
-      if (bytes === null) failed++;
+      if (bytes === null) failureCount++;
     }
   };
-  await Promise.all(Array.from({ length: CALLERS }, caller));
+  await Promise.all(Array.from({ length: CALLERS }, runCaller));
   connection.close();
-  if (failed > 0) throw new Error(`${failed} puts failed`);
+  if (failureCount > 0) throw new Error(`${failureCount} puts failed`);
 }
 
 async function measureReadUs(member: ProcessMember, keys: number): Promise<number> {
@@ -126,17 +127,17 @@ async function measureReadUs(member: ProcessMember, keys: number): Promise<numbe
 }
 
 async function measurePeakMemory(member: ProcessMember, work: () => Promise<void>): Promise<Memory> {
-  let highest: Memory = { anonymousBytes: 0, fileBytes: 0 };
+  let peak: Memory = { anonymousBytes: 0, fileBytes: 0 };
   const timer = setInterval(() => {
-    const now = readMemory(member);
-    if (now.anonymousBytes > highest.anonymousBytes) highest = now;
-  }, SAMPLE_MS);
+    const sample = readMemory(member);
+    if (sample.anonymousBytes > peak.anonymousBytes) peak = sample;
+  }, SAMPLE_INTERVAL_MS);
   try {
     await work();
   } finally {
     clearInterval(timer);
   }
-  return highest;
+  return peak;
 }
 
 function readMemory({ child }: ProcessMember): Memory {

@@ -4,13 +4,13 @@
  */
 import { type HistoryEvent, pairOperations } from '@polder/core/checkers';
 
-interface Node {
+interface ListNode {
   readonly operation: number;
   readonly returns: boolean;
-  previous: Node | null;
-  next: Node | null;
+  previous: ListNode | null;
+  next: ListNode | null;
   /** For an invocation, the node of its response. */
-  match: Node | null;
+  match: ListNode | null;
 }
 
 /** Returns the next state, or undefined if the operation is impossible in the given state. */
@@ -26,17 +26,17 @@ export function wingGong(
   const operations = pairOperations(history).filter(
     ({ outcome, f }) => outcome !== 'fail' && !(outcome === 'info' && f === 'read'),
   );
-  const events: { at: number; operation: number; returns: boolean }[] = [];
+  const events: { timestamp: number; operation: number; returns: boolean }[] = [];
   for (const [operation, { invokedAt, completedAt }] of operations.entries()) {
-    events.push({ at: invokedAt, operation, returns: false }, { at: completedAt, operation, returns: true });
+    events.push({ timestamp: invokedAt, operation, returns: false }, { timestamp: completedAt, operation, returns: true });
   }
-  events.sort((a, b) => (a.at < b.at ? -1 : a.at > b.at ? 1 : a.operation - b.operation));
-  const head: Node = { operation: -1, returns: false, previous: null, next: null, match: null };
-  const invocations: Node[] = [];
+  events.sort((a, b) => (a.timestamp < b.timestamp ? -1 : a.timestamp > b.timestamp ? 1 : a.operation - b.operation));
+  const head: ListNode = { operation: -1, returns: false, previous: null, next: null, match: null };
+  const invocations: ListNode[] = [];
   let last = head;
   for (const { operation, returns } of events) {
-    const node: Node = { operation, returns, previous: last, next: null, match: null };
-    if (returns) (invocations[operation] as Node).match = node;
+    const node: ListNode = { operation, returns, previous: last, next: null, match: null };
+    if (returns) (invocations[operation] as ListNode).match = node;
     else invocations[operation] = node;
     last.next = node;
     last = node;
@@ -45,7 +45,7 @@ export function wingGong(
   let state = initial;
   let linearized = 0n;
   const seen = new Set<string>();
-  const stack: { node: Node; state: unknown }[] = [];
+  const stack: { node: ListNode; state: unknown }[] = [];
   let node = head.next;
   for (let steps = 0; unlinearizedCount > 0; steps++) {
     if (steps > maxSteps) return null;
@@ -64,13 +64,13 @@ export function wingGong(
       state = next;
       linearized = bits;
       if (operation.outcome === 'ok') unlinearizedCount--;
-      lift(node);
+      unlink(node);
       node = head.next;
       continue;
     }
     const backtrack = stack.pop();
     if (backtrack === undefined) return false;
-    unlift(backtrack.node);
+    relink(backtrack.node);
     if (operations[backtrack.node.operation]?.outcome === 'ok') unlinearizedCount++;
     linearized &= ~(1n << BigInt(backtrack.node.operation));
     state = backtrack.state;
@@ -82,19 +82,19 @@ export function wingGong(
 function registerStep(state: unknown, f: string, value: unknown): unknown {
   if (f === 'read') return value === state ? state : undefined;
   if (f === 'write') return value;
-  const [old, next] = value as [unknown, unknown];
-  return old === state ? next : undefined;
+  const [expected, next] = value as [unknown, unknown];
+  return expected === state ? next : undefined;
 }
 
-function lift(node: Node): void {
-  for (const each of [node, node.match as Node]) {
+function unlink(node: ListNode): void {
+  for (const each of [node, node.match as ListNode]) {
     if (each.previous !== null) each.previous.next = each.next;
     if (each.next !== null) each.next.previous = each.previous;
   }
 }
 
-function unlift(node: Node): void {
-  for (const each of [node.match as Node, node]) {
+function relink(node: ListNode): void {
+  for (const each of [node.match as ListNode, node]) {
     if (each.previous !== null) each.previous.next = each;
     if (each.next !== null) each.next.previous = each;
   }

@@ -25,6 +25,7 @@ export interface QueueFigures {
 }
 
 interface QueueRow {
+  /** The concurrency: how many jobs are added or processed at the same time. */
   readonly atOnce: number;
   /** Size of the backlog in the same queue, besides the measured jobs. */
   readonly waiting: number;

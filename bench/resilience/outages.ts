@@ -13,8 +13,8 @@ type SetUp = (target: Target, clock: VirtualPlatform) => () => Promise<unknown>;
 export const SETUPS = {
   'no policy': (target) => () => target.get(),
   Polder: (target, { runtime }) => {
-    const users = service('users', { runtime, fetch: (_, init) => target.fetch(init?.signal) });
-    return () => users.fetch('http://users/');
+    const policy = service('users', { runtime, fetch: (_, init) => target.fetch(init?.signal) });
+    return () => policy.fetch('http://users/');
   },
   cockatiel: (target) => {
     const retryPolicy = cockatiel.retry(cockatiel.handleAll, { maxAttempts: 3, backoff: new cockatiel.ExponentialBackoff() });
@@ -22,13 +22,13 @@ export const SETUPS = {
       halfOpenAfter: 10_000,
       breaker: new cockatiel.ConsecutiveBreaker(5),
     });
-    const users = cockatiel.wrap(retryPolicy, breaker);
-    return () => users.execute(() => target.get());
+    const policy = cockatiel.wrap(retryPolicy, breaker);
+    return () => policy.execute(() => target.get());
   },
   opossum: (target) => {
     const options = { timeout: 3_000, errorThresholdPercentage: 50, resetTimeout: 30_000 };
-    const users = new CircuitBreaker(() => target.get(), options);
-    return () => users.fire();
+    const policy = new CircuitBreaker(() => target.get(), options);
+    return () => policy.fire();
   },
 } satisfies Readonly<Record<string, SetUp>>;
 
@@ -38,10 +38,10 @@ export const OUTAGES = {
 } as const;
 
 /** Start and end of each phase of the outage, in seconds. The service is healthy otherwise. */
-const SLOW = [20, 40] as const;
-const FAILING = [40, 55] as const;
-const HALF_SLOW = [55, 65] as const;
-const SECONDS = 100;
+const SLOW_PHASE = [20, 40] as const;
+const FAILING_PHASE = [40, 55] as const;
+const RECOVERING_PHASE = [55, 65] as const;
+const DURATION_SECONDS = 100;
 
 const WORKERS = 20;
 /** Mean service time of a request. */
@@ -60,7 +60,7 @@ class Target {
   requests = 0;
   readonly #clock: VirtualPlatform;
   readonly #queue: ((response: TargetResponse) => void)[] = [];
-  #busy = 0;
+  #busyWorkers = 0;
 
   constructor(clock: VirtualPlatform) {
     this.#clock = clock;
@@ -90,14 +90,14 @@ class Target {
   }
 
   #serveNext(): void {
-    const resolve = this.#busy < WORKERS ? this.#queue.shift() : undefined;
+    const resolve = this.#busyWorkers < WORKERS ? this.#queue.shift() : undefined;
     if (resolve === undefined) return;
-    this.#busy++;
+    this.#busyWorkers++;
     const id = ++this.requests;
-    const isFailing = this.#isInPhase(FAILING);
-    const slowdown = this.#isInPhase(SLOW) ? 15 : this.#isInPhase(HALF_SLOW) ? 2 : 1;
-    this.#clock.schedule(isFailing ? SERVICE_MS : exponential(this.#clock, SERVICE_MS * slowdown), () => {
-      this.#busy--;
+    const isFailing = this.#isInPhase(FAILING_PHASE);
+    const slowdown = this.#isInPhase(SLOW_PHASE) ? 15 : this.#isInPhase(RECOVERING_PHASE) ? 2 : 1;
+    this.#clock.schedule(isFailing ? SERVICE_MS : randomExponential(this.#clock, SERVICE_MS * slowdown), () => {
+      this.#busyWorkers--;
       resolve({ id, status: isFailing ? 503 : 200 });
       this.#serveNext();
     });
@@ -128,56 +128,56 @@ export async function simulateOutage(
   try {
     const target = new Target(clock);
     const receivedIds = new Set<number>();
-    const perSecond = new Array<number>(SECONDS).fill(0);
-    const guarded = SETUPS[setUp](target, clock);
+    const successesPerSecond = new Array<number>(DURATION_SECONDS).fill(0);
+    const guardedCall = SETUPS[setUp](target, clock);
     const call = async (): Promise<void> => {
       const startedMs = clock.now();
-      const { id, status } = (await guarded().catch((error: unknown) => error)) as Partial<TargetResponse>;
+      const { id, status } = (await guardedCall().catch((error: unknown) => error)) as Partial<TargetResponse>;
       if (id !== undefined) receivedIds.add(id);
       const second = Math.floor(clock.now() / 1_000);
-      const inTime = clock.now() - startedMs <= TIMEOUT_MS && second < SECONDS;
-      if (status === 200 && inTime) perSecond[second] = (perSecond[second] ?? 0) + 1;
+      const inTime = clock.now() - startedMs <= TIMEOUT_MS && second < DURATION_SECONDS;
+      if (status === 200 && inTime) successesPerSecond[second] = (successesPerSecond[second] ?? 0) + 1;
     };
     startLoad(outage, clock, call);
     // Run for an extra minute, so that calls in flight can finish.
-    await clock.advance(SECONDS * 1_000 + 60_000);
-    const answered = perSecond.reduce((sum, count) => sum + count, 0);
-    return { answered, unheard: target.requests - receivedIds.size, recoveredS: measureRecoverySeconds(perSecond) };
+    await clock.advance(DURATION_SECONDS * 1_000 + 60_000);
+    const answered = successesPerSecond.reduce((sum, count) => sum + count, 0);
+    return { answered, unheard: target.requests - receivedIds.size, recoveredS: measureRecoverySeconds(successesPerSecond) };
   } finally {
     restore();
   }
 }
 
 function startLoad(outage: keyof typeof OUTAGES, clock: VirtualPlatform, call: () => Promise<void>): void {
-  const isOver = (): boolean => clock.now() >= SECONDS * 1_000;
+  const isOver = (): boolean => clock.now() >= DURATION_SECONDS * 1_000;
   if (outage === 'steady') {
     const next = (): void => {
       if (isOver()) return;
       void call();
-      clock.schedule(exponential(clock, 1_000 / 700), next);
+      clock.schedule(randomExponential(clock, 1_000 / 700), next);
     };
     next();
     return;
   }
-  const caller = async (): Promise<void> => {
+  const runCaller = async (): Promise<void> => {
     if (isOver()) return;
     await call();
-    clock.schedule(exponential(clock, 250), () => void caller());
+    clock.schedule(randomExponential(clock, 250), () => void runCaller());
   };
-  for (let index = 0; index < 200; index++) clock.schedule(clock.random() * 250, () => void caller());
+  for (let index = 0; index < 200; index++) clock.schedule(clock.random() * 250, () => void runCaller());
 }
 
 /** Returns the time until three consecutive seconds have 90 % of the normal goodput. */
-function measureRecoverySeconds(perSecond: readonly number[]): number | null {
-  const normalGoodput = perSecond.slice(5, SLOW[0]).reduce((sum, count) => sum + count, 0) / (SLOW[0] - 5);
-  const [, outageEnd] = HALF_SLOW;
-  const at = perSecond.findIndex(
-    (_, second) => second >= outageEnd && perSecond.slice(second, second + 3).every((count) => count >= 0.9 * normalGoodput),
+function measureRecoverySeconds(successesPerSecond: readonly number[]): number | null {
+  const normalGoodput = successesPerSecond.slice(5, SLOW_PHASE[0]).reduce((sum, count) => sum + count, 0) / (SLOW_PHASE[0] - 5);
+  const [, outageEnd] = RECOVERING_PHASE;
+  const recoverySecond = successesPerSecond.findIndex(
+    (_, second) => second >= outageEnd && successesPerSecond.slice(second, second + 3).every((count) => count >= 0.9 * normalGoodput),
   );
-  return at === -1 ? null : at - outageEnd;
+  return recoverySecond === -1 ? null : recoverySecond - outageEnd;
 }
 
-function exponential(clock: VirtualPlatform, meanMs: number): number {
+function randomExponential(clock: VirtualPlatform, meanMs: number): number {
   return -Math.log(1 - clock.random()) * meanMs;
 }
 
@@ -196,13 +196,13 @@ export async function measureOutages(): Promise<MeasuredOutage[]> {
       const runs: OutageResult[] = [];
       for (const seed of SEEDS) runs.push(await simulateOutage(library, outage, seed));
       const recoveries = runs.map(({ recoveredS }) => recoveredS ?? Infinity);
-      const worst = Math.max(...recoveries);
+      const slowestRecovery = Math.max(...recoveries);
       measured.push({
         outage,
         library,
         answered: mean(runs.map(({ answered }) => answered)),
         unheard: mean(runs.map(({ unheard }) => unheard)),
-        recoveredS: worst === Infinity ? null : worst,
+        recoveredS: slowestRecovery === Infinity ? null : slowestRecovery,
       });
     }
   }

@@ -3,12 +3,12 @@ import { execFileSync } from 'node:child_process';
 import { createRequire } from 'node:module';
 import { fileURLToPath } from 'node:url';
 import { formatOutages, type MeasuredOutage, measureOutages } from './outages.ts';
-import { bundleSizes, type Size } from './size.ts';
+import { measureBundleSizes, type Size } from './size.ts';
 import { GROUPS } from './subjects.ts';
 
-const PROCESSES = 7;
-const PROCESS = fileURLToPath(new URL('process.ts', import.meta.url));
-const PEERS = ['cockatiel', 'opossum', 'p-retry', 'p-limit', 'p-queue'];
+const PROCESS_COUNT = 7;
+const SUBJECT_PROGRAM = fileURLToPath(new URL('process.ts', import.meta.url));
+const COMPARED_LIBRARIES = ['cockatiel', 'opossum', 'p-retry', 'p-limit', 'p-queue'];
 
 interface Measurement {
   readonly group: string;
@@ -19,7 +19,7 @@ interface Measurement {
   readonly wrappers: number;
 }
 
-export interface ResilienceBench {
+export interface ResilienceReport {
   readonly versions: Readonly<Record<string, string>>;
   readonly outages: readonly MeasuredOutage[];
   readonly processes: number;
@@ -27,18 +27,18 @@ export interface ResilienceBench {
   readonly sizes: readonly Size[];
 }
 
-export async function benchResilience(progress: (line: string) => void): Promise<ResilienceBench> {
+export async function benchResilience(progress: (line: string) => void): Promise<ResilienceReport> {
   progress('resilience: the outages');
   const outages = await measureOutages();
   const runs = new Map<string, { group: string; subject: string; ns: number[]; wrappers: number[] }>();
   // Interleaves the subjects, so that changing load on the machine affects all of them equally.
-  for (let round = 1; round <= PROCESSES; round++) {
-    progress(`resilience: round ${round} of ${PROCESSES}`);
+  for (let round = 1; round <= PROCESS_COUNT; round++) {
+    progress(`resilience: round ${round} of ${PROCESS_COUNT}`);
     for (const [group, subjects] of Object.entries(GROUPS)) {
       for (const subject of Object.keys(subjects)) {
         const run = runs.get(`${group}/${subject}`) ?? { group, subject, ns: [], wrappers: [] };
         runs.set(`${group}/${subject}`, run);
-        const output = execFileSync(process.execPath, [PROCESS, group, subject], {
+        const output = execFileSync(process.execPath, [SUBJECT_PROGRAM, group, subject], {
           encoding: 'utf8',
           timeout: 120_000,
         });
@@ -54,10 +54,10 @@ export async function benchResilience(progress: (line: string) => void): Promise
     ns: median(ns),
     wrappers: median(wrappers),
   }));
-  return { versions: peerVersions(), outages, processes: PROCESSES, measured, sizes: await bundleSizes() };
+  return { versions: readLibraryVersions(), outages, processes: PROCESS_COUNT, measured, sizes: await measureBundleSizes() };
 }
 
-export function formatResilience({ versions, outages, processes, measured, sizes }: ResilienceBench): string {
+export function formatResilience({ versions, outages, processes, measured, sizes }: ResilienceReport): string {
   const peers = Object.entries(versions).map(([name, version]) => `${name} ${version}`);
   const lines = [
     'Resilience: two outages in faked time',
@@ -83,10 +83,10 @@ function findPolderResult(measured: readonly Measurement[], group: string): Meas
   return measured.find((each) => each.group === group && each.subject === 'polder');
 }
 
-function peerVersions(): Record<string, string> {
+function readLibraryVersions(): Record<string, string> {
   const require = createRequire(import.meta.url);
   return Object.fromEntries(
-    PEERS.map((name) => {
+    COMPARED_LIBRARIES.map((name) => {
       const main = require.resolve(name);
       const root = main.slice(0, main.lastIndexOf(`node_modules/${name}/`) + `node_modules/${name}/`.length);
       return [name, (require(`${root}package.json`) as { version: string }).version];

@@ -7,7 +7,7 @@ import { gzipSync } from 'node:zlib';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { build } from 'rolldown';
 
-const PACKAGE = fileURLToPath(import.meta.resolve('@polder/resilience'));
+const PACKAGE_PATH = fileURLToPath(import.meta.resolve('@polder/resilience'));
 
 export const IMPORTS = {
   service: ['service'],
@@ -21,13 +21,13 @@ export interface Size {
   readonly gzipBytes: number;
 }
 
-export async function bundleSizes(): Promise<Size[]> {
+export async function measureBundleSizes(): Promise<Size[]> {
   const directory = temporaryDirectory();
   const sizes: Size[] = [];
   for (const [what, names] of Object.entries(IMPORTS)) {
     const entry = join(directory, `entry-${sizes.length}.js`);
-    const exported = names[0] === '*' ? '*' : `{ ${names.join(', ')} }`;
-    writeFileSync(entry, `export ${exported} from ${JSON.stringify(PACKAGE)};\n`);
+    const exportClause = names[0] === '*' ? '*' : `{ ${names.join(', ')} }`;
+    writeFileSync(entry, `export ${exportClause} from ${JSON.stringify(PACKAGE_PATH)};\n`);
     const { output } = await build({ input: entry, write: false, output: { minify: true }, logLevel: 'silent' });
     sizes.push({ what, gzipBytes: gzipSync(output[0].code, { level: 9 }).length });
   }

@@ -12,85 +12,85 @@ import pRetry from 'p-retry';
 export type Subject = () => (() => unknown) | Promise<() => unknown>;
 
 const work = async (): Promise<number> => 1;
-const failing = async (): Promise<number> => {
+const failingWork = async (): Promise<number> => {
   throw new Error('down');
 };
 
 /** An empty async wrapper, as a baseline for the minimum overhead of any policy. */
-export async function wrapper(): Promise<number> {
+export async function emptyWrapper(): Promise<number> {
   return await work();
 }
 
-const all = cockatiel.handleAll;
+const handleAll = cockatiel.handleAll;
 const consecutiveBreakerOptions = () => ({ halfOpenAfter: 1e6, breaker: new cockatiel.ConsecutiveBreaker(5) });
 const createCockatielPolicies = () =>
   [
-    cockatiel.retry(all, { maxAttempts: 3, backoff: new cockatiel.ExponentialBackoff() }),
-    cockatiel.circuitBreaker(all, consecutiveBreakerOptions()),
+    cockatiel.retry(handleAll, { maxAttempts: 3, backoff: new cockatiel.ExponentialBackoff() }),
+    cockatiel.circuitBreaker(handleAll, consecutiveBreakerOptions()),
     cockatiel.bulkhead(50),
   ] as const;
 const createPolderPolicies = () => [polder.retry(), polder.breaker({ consecutiveFailures: 5 }), polder.bulkhead(50)] as const;
 
 async function createOpenPolderBreaker(): Promise<polder.Breaker> {
   const circuit = polder.breaker({ consecutiveFailures: 1, openFor: '1h' });
-  await circuit.tryRun(failing);
+  await circuit.tryRun(failingWork);
   return circuit;
 }
 
-const swallow = (promise: Promise<unknown>): Promise<unknown> => promise.catch(() => undefined);
+const ignoreRejection = (promise: Promise<unknown>): Promise<unknown> => promise.catch(() => undefined);
 
 /** Returns, for each library, a breaker that has already recorded `calls` failures but is configured to stay closed. */
 const breakersAfterFailures = (calls: number): Record<string, Subject> => ({
   polder: async () => {
     const circuit = polder.breaker({ failureRate: 1, minimumCalls: 1e9 });
-    for (let call = 0; call < calls; call++) await circuit.tryRun(failing);
-    return () => circuit.tryRun(failing);
+    for (let call = 0; call < calls; call++) await circuit.tryRun(failingWork);
+    return () => circuit.tryRun(failingWork);
   },
   cockatiel: async () => {
     const breaker = new cockatiel.SamplingBreaker({ threshold: 0.99, duration: 30_000, minimumRps: 1e9 });
-    const circuit = cockatiel.circuitBreaker(all, { halfOpenAfter: 1e6, breaker });
-    for (let call = 0; call < calls; call++) await swallow(circuit.execute(failing));
-    return () => swallow(circuit.execute(failing));
+    const circuit = cockatiel.circuitBreaker(handleAll, { halfOpenAfter: 1e6, breaker });
+    for (let call = 0; call < calls; call++) await ignoreRejection(circuit.execute(failingWork));
+    return () => ignoreRejection(circuit.execute(failingWork));
   },
   opossum: async () => {
-    const circuit = new CircuitBreaker(failing, { timeout: false, volumeThreshold: 1e9 });
-    for (let call = 0; call < calls; call++) await swallow(circuit.fire());
-    return () => swallow(circuit.fire());
+    const circuit = new CircuitBreaker(failingWork, { timeout: false, volumeThreshold: 1e9 });
+    for (let call = 0; call < calls; call++) await ignoreRejection(circuit.fire());
+    return () => ignoreRejection(circuit.fire());
   },
 });
 
 export const GROUPS: Readonly<Record<string, Readonly<Record<string, Subject>>>> = {
   'retry + breaker + bulkhead': {
     polder: () => {
-      const users = polder.pipeline('users', ...createPolderPolicies());
-      return () => users.run(work);
+      const policy = polder.pipeline('users', ...createPolderPolicies());
+      return () => policy.run(work);
     },
     cockatiel: () => {
-      const users = cockatiel.wrap(...createCockatielPolicies());
-      return () => users.execute(work);
+      const policy = cockatiel.wrap(...createCockatielPolicies());
+      return () => policy.execute(work);
     },
   },
   'the same with a rate in a window of time': {
     polder: () => {
-      const users = polder.pipeline('users', polder.retry(), polder.breaker({ failureRate: 0.5 }), polder.bulkhead(50));
-      return () => users.run(work);
+      const policy = polder.pipeline('users', polder.retry(), polder.breaker({ failureRate: 0.5 }), polder.bulkhead(50));
+      return () => policy.run(work);
     },
     cockatiel: () => {
       const [retryPolicy, , limit] = createCockatielPolicies();
       const breaker = new cockatiel.SamplingBreaker({ threshold: 0.5, duration: 30_000 });
-      const users = cockatiel.wrap(retryPolicy, cockatiel.circuitBreaker(all, { halfOpenAfter: 1e6, breaker }), limit);
-      return () => users.execute(work);
+      const policy = cockatiel.wrap(retryPolicy, cockatiel.circuitBreaker(handleAll, { halfOpenAfter: 1e6, breaker }), limit);
+      return () => policy.execute(work);
     },
   },
   'time-out + retry + breaker + bulkhead': {
     polder: () => {
-      const users = polder.pipeline('users', polder.timeout('5s'), ...createPolderPolicies());
-      return () => users.run(work);
+      const policy = polder.pipeline('users', polder.timeout('5s'), ...createPolderPolicies());
+      return () => policy.run(work);
     },
     cockatiel: () => {
       const timeout = cockatiel.timeout(5_000, cockatiel.TimeoutStrategy.Aggressive);
-      const users = cockatiel.wrap(timeout, ...createCockatielPolicies());
-      return () => users.execute(work);
+      const policy = cockatiel.wrap(timeout, ...createCockatielPolicies());
+      return () => policy.execute(work);
     },
   },
   breaker: {
@@ -99,7 +99,7 @@ export const GROUPS: Readonly<Record<string, Readonly<Record<string, Subject>>>>
       return () => circuit.run(work);
     },
     cockatiel: () => {
-      const circuit = cockatiel.circuitBreaker(all, consecutiveBreakerOptions());
+      const circuit = cockatiel.circuitBreaker(handleAll, consecutiveBreakerOptions());
       return () => circuit.execute(work);
     },
     opossum: () => {
@@ -113,7 +113,7 @@ export const GROUPS: Readonly<Record<string, Readonly<Record<string, Subject>>>>
       return () => retryPolicy.run(work);
     },
     cockatiel: () => {
-      const retryPolicy = cockatiel.retry(all, { maxAttempts: 3, backoff: new cockatiel.ExponentialBackoff() });
+      const retryPolicy = cockatiel.retry(handleAll, { maxAttempts: 3, backoff: new cockatiel.ExponentialBackoff() });
       return () => retryPolicy.execute(work);
     },
     'p-retry': () => () => pRetry(work, { retries: 3 }),
@@ -145,18 +145,18 @@ export const GROUPS: Readonly<Record<string, Readonly<Record<string, Subject>>>>
   'open breaker, refusal thrown': {
     polder: async () => {
       const circuit = await createOpenPolderBreaker();
-      return () => swallow(circuit.run(work));
+      return () => ignoreRejection(circuit.run(work));
     },
     cockatiel: async () => {
       const breaker = new cockatiel.ConsecutiveBreaker(1);
-      const circuit = cockatiel.circuitBreaker(all, { halfOpenAfter: 1e9, breaker });
-      await swallow(circuit.execute(failing));
-      return () => swallow(circuit.execute(work));
+      const circuit = cockatiel.circuitBreaker(handleAll, { halfOpenAfter: 1e9, breaker });
+      await ignoreRejection(circuit.execute(failingWork));
+      return () => ignoreRejection(circuit.execute(work));
     },
     opossum: () => {
       const circuit = new CircuitBreaker(work, { timeout: false, resetTimeout: 1e9 });
       circuit.open();
-      return () => swallow(circuit.fire());
+      return () => ignoreRejection(circuit.fire());
     },
   },
   'a failing call, after 1,000 failed calls': breakersAfterFailures(1_000),

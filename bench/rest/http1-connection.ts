@@ -3,9 +3,9 @@ import { connect, type Socket } from 'node:net';
 import type { Connection, Done } from '../kv/connection.ts';
 
 const HEAD_END = '\r\n\r\n';
-const OK = 'HTTP/1.1 200 ';
+const OK_STATUS_LINE = 'HTTP/1.1 200 ';
 /** Reconnect after this idle time, because Node's servers close a connection that is idle for 5 s. */
-const IDLE_MS = 3_000;
+const MAX_IDLE_MS = 3_000;
 
 interface Request {
   readonly bytes: Buffer;
@@ -41,7 +41,7 @@ export class Http1Connection implements Connection {
     const [request] = this.#requests;
     if (request === undefined) return;
     const nowMs = performance.now();
-    if (this.#socket === null || nowMs - this.#lastUsedMs > IDLE_MS) this.#connect();
+    if (this.#socket === null || nowMs - this.#lastUsedMs > MAX_IDLE_MS) this.#connect();
     this.#lastUsedMs = nowMs;
     this.#socket?.write(request.bytes);
   }
@@ -68,7 +68,7 @@ export class Http1Connection implements Connection {
     if (length === undefined) return this.#finish(null);
     if (this.#responseBytes.length < headEnd + HEAD_END.length + Number(length)) return;
     this.#responseBytes = Buffer.alloc(0);
-    this.#finish(head.startsWith(OK) ? Number(length) : null);
+    this.#finish(head.startsWith(OK_STATUS_LINE) ? Number(length) : null);
   }
 
   #finish(bytes: number | null): void {

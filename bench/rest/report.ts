@@ -6,8 +6,8 @@ const HEADER = ['operation', 'keys', 'callers', 'store', 'requests/s', 'median m
 
 export function formatRest(report: RestReport): string {
   const table = [HEADER, ...report.rows.map(formatCells)];
-  const widths = HEADER.map((_, at) => Math.max(...table.map((row) => row[at]?.length ?? 0)));
-  const lines = table.map((row) => row.map((cell, at) => cell.padStart(widths[at] ?? 0)).join('  '));
+  const widths = HEADER.map((_, column) => Math.max(...table.map((row) => row[column]?.length ?? 0)));
+  const lines = table.map((row) => row.map((cell, column) => cell.padStart(widths[column] ?? 0)).join('  '));
   return [...lines, ...formatNotes(report)].join('\n');
 }
 

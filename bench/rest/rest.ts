@@ -19,8 +19,8 @@ import { type JsonOperation, createJsonRequests } from './requests.ts';
 
 const MEMBERS = 3;
 const VALUE_BYTES = 256;
-const FULL = { callers: [1, 16, 64], rounds: 3, sliceMs: 1_000, warmUpRequests: 20_000 } as const;
-const QUICK = { callers: [1, 64], rounds: 1, sliceMs: 700, warmUpRequests: 1_000 } as const;
+const FULL_PLAN = { callers: [1, 16, 64], rounds: 3, sliceMs: 1_000, warmUpRequests: 20_000 } as const;
+const QUICK_PLAN = { callers: [1, 64], rounds: 1, sliceMs: 700, warmUpRequests: 1_000 } as const;
 const CONNECTIONS = 64;
 const WARM_UP_CALLERS = 16;
 const PUTS_PER_TRANSACTION = 100;
@@ -61,14 +61,14 @@ interface Subject {
 }
 
 export async function benchRest(progress: (line: string) => void, quick: boolean): Promise<RestReport> {
-  const plan = quick ? QUICK : FULL;
-  const subjects = await start(progress);
+  const plan = quick ? QUICK_PLAN : FULL_PLAN;
+  const subjects = await startSubjects(progress);
   const rows: RestRow[] = [];
   for (const { operation, keys } of WORKLOADS) {
     progress(`writing ${keys} keys`);
     const loads: Load<JsonOperation>[] = [];
     for (const { cluster } of subjects) {
-      await fill(cluster, keys);
+      await preloadKeys(cluster, keys);
       loads.push(await startLoad(cluster, keys));
     }
     for (const load of loads) {
@@ -88,18 +88,18 @@ export async function benchRest(progress: (line: string) => void, quick: boolean
   return { ...describeMachine(), rounds: plan.rounds, sliceMs: plan.sliceMs, rows };
 }
 
-async function start(progress: (line: string) => void): Promise<Subject[]> {
+async function startSubjects(progress: (line: string) => void): Promise<Subject[]> {
   const subjects: Subject[] = [];
-  const add = async (name: string, options: Pick<ClusterOptions, 'name' | 'flagsOf'>): Promise<void> => {
+  const startSubject = async (name: string, options: Pick<ClusterOptions, 'name' | 'flagsOf'>): Promise<void> => {
     progress(`starting ${MEMBERS} members of ${name}`);
     const cluster = await Cluster.spawn({ ...options, members: MEMBERS, put: putJson });
     if (options.name === 'antietcd') await waitForAllFollowers(cluster);
     for (const member of cluster.members) await cluster.untilServing(member);
     subjects.push({ name, cluster });
   };
-  for (const name of installedStores()) await add(name === 'polder' ? 'Polder' : name, { name });
-  await add('antietcd', { name: 'antietcd', flagsOf: () => ANTIETCD_FLAGS });
-  await add('antietcd, unsynced', {
+  for (const name of installedStores()) await startSubject(name === 'polder' ? 'Polder' : name, { name });
+  await startSubject('antietcd', { name: 'antietcd', flagsOf: () => ANTIETCD_FLAGS });
+  await startSubject('antietcd, unsynced', {
     name: 'antietcd',
     flagsOf: () => [...ANTIETCD_FLAGS, '--persist_interval', '500'],
   });
@@ -138,13 +138,13 @@ function startLoad(cluster: Cluster, keys: number): Promise<Load<JsonOperation>>
 }
 
 /** Preloads keys in batches, because antietcd writes to disk once per transaction. */
-async function fill({ name, members }: Cluster, keys: number): Promise<void> {
+async function preloadKeys({ name, members }: Cluster, keys: number): Promise<void> {
   const [member] = members;
   const { at } = createJsonRequests('put', new Uint8Array(VALUE_BYTES));
   for (let key = 0; key < keys; key += PUTS_PER_TRANSACTION) {
     const puts = Array.from({ length: PUTS_PER_TRANSACTION }, (_, i) => `{"request_put":${at(key + i)}}`);
-    const done = member !== undefined && (await post(member, '/v3/kv/txn', `{"success":[${puts.join()}]}`, START_TIMEOUT_MS));
-    if (!done) throw new Error(`${name} refused a transaction`);
+    const isOk = member !== undefined && (await post(member, '/v3/kv/txn', `{"success":[${puts.join()}]}`, START_TIMEOUT_MS));
+    if (!isOk) throw new Error(`${name} refused a transaction`);
   }
 }
 

@@ -18,7 +18,7 @@ function toGuard(policy: cockatiel.IPolicy): Guard {
   return { run: (work, signal) => policy.execute((context) => work(context.signal), signal) };
 }
 
-function consecutive(
+function createConsecutiveBreaker(
   threshold: number,
   halfOpenAfter: number | cockatiel.IBackoffFactory<cockatiel.IHalfOpenAfterBackoffContext>,
 ) {
@@ -33,12 +33,12 @@ function createRetry(retries: number, baseMs: number): cockatiel.RetryPolicy {
 
 export const library: Library = {
   name: 'cockatiel',
-  consecutive,
+  consecutive: createConsecutiveBreaker,
   sampling: (windowMs, openForMs) => {
     const breaker = new cockatiel.SamplingBreaker({ threshold: 0.5, duration: windowMs });
     return toBreakerGuard(cockatiel.circuitBreaker(cockatiel.handleAll, { halfOpenAfter: openForMs, breaker }));
   },
-  nervous: (openForMs) => consecutive(1, openForMs),
+  nervous: (openForMs) => createConsecutiveBreaker(1, openForMs),
   retry: (retries, baseMs, onRetry) => {
     const policy = createRetry(retries, baseMs);
     if (onRetry !== undefined) policy.onRetry(onRetry);
@@ -53,6 +53,6 @@ export const library: Library = {
   timeout: (afterMs) => toGuard(cockatiel.timeout(afterMs, cockatiel.TimeoutStrategy.Aggressive)),
   fleet: (size, openForMs) =>
     Array.from({ length: size }, () =>
-      consecutive(1, new cockatiel.ExponentialBackoff({ initialDelay: openForMs, maxDelay: openForMs * 4 })),
+      createConsecutiveBreaker(1, new cockatiel.ExponentialBackoff({ initialDelay: openForMs, maxDelay: openForMs * 4 })),
     ),
 };

@@ -41,7 +41,7 @@ export function sleep(ms: number): Promise<void> {
 }
 
 /** Returns an object that tracks the state of the promise. */
-export function watch(promise: Promise<unknown>): { state: 'pending' | 'ok' | 'failed'; error?: unknown } {
+export function trackPromise(promise: Promise<unknown>): { state: 'pending' | 'ok' | 'failed'; error?: unknown } {
   const tracked: { state: 'pending' | 'ok' | 'failed'; error?: unknown } = { state: 'pending' };
   promise.then(
     () => {
@@ -58,4 +58,4 @@ export function watch(promise: Promise<unknown>): { state: 'pending' | 'ok' | 'f
 export const failingWork = (): Promise<never> => Promise.reject(new Error('down'));
 export const hangingWork = (): Promise<never> => new Promise(() => {});
 export const successfulWork = (): Promise<string> => Promise.resolve('good');
-export const swallow = (promise: Promise<unknown>): Promise<unknown> => promise.catch(() => undefined);
+export const ignoreRejection = (promise: Promise<unknown>): Promise<unknown> => promise.catch(() => undefined);

@@ -3,10 +3,10 @@ import type { BreakerGuard, Library, Work } from './library.ts';
 
 type Options = ConstructorParameters<typeof CircuitBreaker>[1];
 
-const call = (work: Work): Promise<unknown> => work(undefined);
+const runWork = (work: Work): Promise<unknown> => work(undefined);
 
 function createBreakerGuard(options: Options): BreakerGuard {
-  const breaker = new CircuitBreaker(call, { timeout: false, ...options });
+  const breaker = new CircuitBreaker(runWork, { timeout: false, ...options });
   return {
     run: (work) => breaker.fire(work),
     isOpen: () => breaker.opened || breaker.halfOpen,
@@ -17,23 +17,23 @@ function createBreakerGuard(options: Options): BreakerGuard {
   };
 }
 
-const nervous = (openForMs: number): BreakerGuard => createBreakerGuard({ errorThresholdPercentage: 1, resetTimeout: openForMs });
+const createSensitiveBreaker = (openForMs: number): BreakerGuard => createBreakerGuard({ errorThresholdPercentage: 1, resetTimeout: openForMs });
 
 export const library: Library = {
   name: 'opossum',
   consecutive: () => null,
   sampling: (windowMs, openForMs) =>
     createBreakerGuard({ errorThresholdPercentage: 50, rollingCountTimeout: windowMs, resetTimeout: openForMs }),
-  nervous,
+  nervous: createSensitiveBreaker,
   retry: () => null,
   judging: () => null,
   limit: () => null,
   timeout: (afterMs) => {
     // Opossum has no per-call abort signal, so all calls share the signal of this controller.
     const abortController = new AbortController();
-    const work = (inner: Work): Promise<unknown> => inner(abortController.signal);
+    const work = (task: Work): Promise<unknown> => task(abortController.signal);
     const breaker = new CircuitBreaker(work, { timeout: afterMs, abortController } as Options);
-    return { run: (inner) => breaker.fire(inner) };
+    return { run: (task) => breaker.fire(task) };
   },
-  fleet: (size, openForMs) => Array.from({ length: size }, () => nervous(openForMs)),
+  fleet: (size, openForMs) => Array.from({ length: size }, () => createSensitiveBreaker(openForMs)),
 };

@@ -1,7 +1,10 @@
 /** Library-independent checks of the rules P1, P2, … in test/repository/pitfalls.ts. They use short real timers. */
-import { type BreakerGuard, failingWork, type Guard, successfulWork, hangingWork, type Library, sleep, swallow, watch } from './library.ts';
+import { type BreakerGuard, failingWork, type Guard, successfulWork, hangingWork, type Library, sleep, ignoreRejection, trackPromise } from './library.ts';
 
-/** Whether the library follows the rule, and the observed behaviour. Null if the library lacks the feature. */
+/**
+ * Whether the library follows the rule (`holds`), and the observed behaviour (`seen`). Null if the library lacks the
+ * feature.
+ */
 export type Verdict = { readonly holds: boolean; readonly seen: string } | null;
 
 export interface Scenario {
@@ -12,19 +15,19 @@ export interface Scenario {
 
 const verdict = (holds: boolean, seen: string): Verdict => ({ holds, seen });
 
-async function withGuard<G extends Guard>(guard: G | null, ask: (guard: G) => Promise<Verdict>): Promise<Verdict> {
-  return guard === null ? null : await ask(guard);
+async function withGuard<G extends Guard>(guard: G | null, check: (guard: G) => Promise<Verdict>): Promise<Verdict> {
+  return guard === null ? null : await check(guard);
 }
 
 /** Opens the breaker, then waits until it is half-open. */
 async function makeHalfOpen(guard: BreakerGuard, openForMs: number): Promise<void> {
-  await swallow(guard.run(failingWork));
+  await ignoreRejection(guard.run(failingWork));
   await sleep(openForMs * 1.3 + 10);
 }
 
 async function countAttempts(guard: Guard, error: () => unknown, waitMs: number): Promise<number> {
   let attempts = 0;
-  watch(
+  trackPromise(
     guard.run(() => {
       attempts++;
       return Promise.reject(error());
@@ -40,9 +43,9 @@ export const scenarios: readonly Scenario[] = [
     rule: '100 parallel calls take as long as one',
     ask: (library) =>
       withGuard(library.nervous(50) ?? library.retry(1, 1), async (guard) => {
-        const started = performance.now();
+        const startMs = performance.now();
         await Promise.all(Array.from({ length: 100 }, () => guard.run(() => sleep(30))));
-        const tookMs = performance.now() - started;
+        const tookMs = performance.now() - startMs;
         return verdict(tookMs < 300, `${tookMs < 300 ? 'parallel' : 'one after the other'}`);
       }),
   },
@@ -51,7 +54,7 @@ export const scenarios: readonly Scenario[] = [
     rule: 'of five in a row, four failures, a success, a failure: closed',
     ask: (library) =>
       withGuard(library.consecutive(5, 1_000), async (guard) => {
-        for (const work of [failingWork, failingWork, failingWork, failingWork, successfulWork, failingWork]) await swallow(guard.run(work));
+        for (const work of [failingWork, failingWork, failingWork, failingWork, successfulWork, failingWork]) await ignoreRejection(guard.run(work));
         return verdict(!guard.isOpen(), guard.isOpen() ? 'open' : 'closed');
       }),
   },
@@ -62,7 +65,7 @@ export const scenarios: readonly Scenario[] = [
       withGuard(library.sampling(1_500, 60_000), async (guard) => {
         let failures = 0;
         for (; failures < 3 && !guard.isOpen(); failures++) {
-          await swallow(guard.run(failingWork));
+          await ignoreRejection(guard.run(failingWork));
           await sleep(1_600);
         }
         return verdict(!guard.isOpen(), guard.isOpen() ? `open after ${failures}` : 'closed');
@@ -74,7 +77,7 @@ export const scenarios: readonly Scenario[] = [
     ask: (library) =>
       withGuard(library.nervous(10_000), async (guard) => {
         const controller = new AbortController();
-        const call = swallow(
+        const call = ignoreRejection(
           guard.run(
             () =>
               new Promise((_, reject) => {
@@ -103,19 +106,19 @@ export const scenarios: readonly Scenario[] = [
     ask: (library) =>
       withGuard(library.nervous(200), async (guard) => {
         await makeHalfOpen(guard, 200);
-        let reached = 0;
+        let admittedCount = 0;
         const calls = Array.from({ length: 1_000 }, () =>
-          watch(
+          trackPromise(
             guard.run(() => {
-              reached++;
+              admittedCount++;
               return sleep(60);
             }),
           ),
         );
         await sleep(20);
-        const refused = calls.filter((call) => call.state === 'failed').length;
-        const seen = reached === 1 && refused === 999 ? 'one passed' : `${1_000 - refused - reached} are kept waiting`;
-        return verdict(reached === 1 && refused === 999, seen);
+        const rejectedCount = calls.filter((call) => call.state === 'failed').length;
+        const seen = admittedCount === 1 && rejectedCount === 999 ? 'one passed' : `${1_000 - rejectedCount - admittedCount} are kept waiting`;
+        return verdict(admittedCount === 1 && rejectedCount === 999, seen);
       }),
   },
   {
@@ -123,8 +126,8 @@ export const scenarios: readonly Scenario[] = [
     rule: 'a refusal says when to come back',
     ask: (library) =>
       withGuard(library.nervous(1_000), async (guard) => {
-        await swallow(guard.run(failingWork));
-        const call = watch(guard.run(successfulWork));
+        await ignoreRejection(guard.run(failingWork));
+        const call = trackPromise(guard.run(successfulWork));
         await sleep(1);
         const { retryAfterMs } = (call.error ?? {}) as { retryAfterMs?: unknown };
         return verdict(typeof retryAfterMs === 'number', typeof retryAfterMs === 'number' ? 'it does' : 'it does not');
@@ -136,9 +139,9 @@ export const scenarios: readonly Scenario[] = [
     ask: (library) =>
       withGuard(library.nervous(30), async (guard) => {
         await makeHalfOpen(guard, 30);
-        watch(guard.run(hangingWork));
+        trackPromise(guard.run(hangingWork));
         await sleep(200);
-        const next = watch(guard.run(successfulWork));
+        const next = trackPromise(guard.run(successfulWork));
         await sleep(100);
         const seen = { ok: 'it does', pending: 'everybody waits for ever', failed: 'everybody is refused for ever' };
         return verdict(next.state === 'ok', seen[next.state]);
@@ -149,10 +152,10 @@ export const scenarios: readonly Scenario[] = [
     rule: 'a late result from before it opened changes nothing',
     ask: (library) =>
       withGuard(library.nervous(30), async (guard) => {
-        const late = swallow(guard.run(() => sleep(120).then(failingWork)));
+        const lateCall = ignoreRejection(guard.run(() => sleep(120).then(failingWork)));
         await makeHalfOpen(guard, 30);
         await guard.run(successfulWork);
-        await late;
+        await lateCall;
         return verdict(!guard.isOpen(), guard.isOpen() ? 'a late failure opened it again' : 'nothing');
       }),
   },
@@ -161,16 +164,16 @@ export const scenarios: readonly Scenario[] = [
     rule: 'a wall clock set back by an hour changes nothing',
     ask: (library) =>
       withGuard(library.nervous(30), async (guard) => {
-        await swallow(guard.run(failingWork));
-        const real = Date.now;
-        Date.now = () => real() - 3_600_000;
+        await ignoreRejection(guard.run(failingWork));
+        const realDateNow = Date.now;
+        Date.now = () => realDateNow() - 3_600_000;
         try {
           await sleep(80);
-          const call = watch(guard.run(successfulWork));
+          const call = trackPromise(guard.run(successfulWork));
           await sleep(5);
           return verdict(call.state === 'ok', call.state === 'ok' ? 'nothing' : 'open for an hour more');
         } finally {
-          Date.now = real;
+          Date.now = realDateNow;
         }
       }),
   },
@@ -180,22 +183,22 @@ export const scenarios: readonly Scenario[] = [
     ask: async (library) => {
       const fleet = library.fleet(40, 60);
       if (fleet === null) return null;
-      for (const guard of fleet) await swallow(guard.run(failingWork));
+      for (const guard of fleet) await ignoreRejection(guard.run(failingWork));
       const startedMs = performance.now();
-      const probedMs: number[] = [];
-      const waiting = new Set(fleet);
-      while (waiting.size > 0 && performance.now() - startedMs < 1_500) {
+      const probeTimesMs: number[] = [];
+      const unprobedBreakers = new Set(fleet);
+      while (unprobedBreakers.size > 0 && performance.now() - startedMs < 1_500) {
         await sleep(1);
-        for (const guard of waiting) {
-          await swallow(
+        for (const guard of unprobedBreakers) {
+          await ignoreRejection(
             guard.run(async () => {
-              probedMs.push(performance.now() - startedMs);
-              waiting.delete(guard);
+              probeTimesMs.push(performance.now() - startedMs);
+              unprobedBreakers.delete(guard);
             }),
           );
         }
       }
-      const spreadMs = Math.max(...probedMs) - Math.min(...probedMs);
+      const spreadMs = Math.max(...probeTimesMs) - Math.min(...probeTimesMs);
       return verdict(spreadMs > 8, spreadMs > 8 ? 'spread' : 'all in the same moment');
     },
   },
@@ -205,14 +208,14 @@ export const scenarios: readonly Scenario[] = [
     ask: (library) =>
       withGuard(library.retry(3, 300), async (guard) => {
         const controller = new AbortController();
-        const call = watch(guard.run(failingWork, controller.signal));
+        const call = trackPromise(guard.run(failingWork, controller.signal));
         await sleep(20);
         controller.abort(new Error('left'));
         await sleep(20);
-        const reason = call.state === 'failed' && (call.error as Error).message === 'left';
+        const hasAbortReason = call.state === 'failed' && (call.error as Error).message === 'left';
         return verdict(
-          reason,
-          call.state === 'pending' ? 'waits on' : reason ? 'with the reason' : 'with another error',
+          hasAbortReason,
+          call.state === 'pending' ? 'waits on' : hasAbortReason ? 'with the reason' : 'with another error',
         );
       }),
   },
@@ -222,7 +225,7 @@ export const scenarios: readonly Scenario[] = [
     ask: (library) =>
       withGuard(library.retry(3, 1), async (guard) => {
         let calls = 0;
-        await swallow(guard.run(async () => calls++, AbortSignal.abort()));
+        await ignoreRejection(guard.run(async () => calls++, AbortSignal.abort()));
         return verdict(calls === 0, calls === 0 ? 'none' : 'it calls');
       }),
   },
@@ -235,8 +238,8 @@ export const scenarios: readonly Scenario[] = [
           await countAttempts(guard, () => new TypeError('x is not a function'), 60),
           await countAttempts(guard, () => new ReferenceError('x is not defined'), 60),
         ];
-        const worst = Math.max(...attempts);
-        return verdict(worst === 1, worst === 1 ? 'they are not' : `${worst} attempts`);
+        const maxAttempts = Math.max(...attempts);
+        return verdict(maxAttempts === 1, maxAttempts === 1 ? 'they are not' : `${maxAttempts} attempts`);
       }),
   },
   {
@@ -246,9 +249,9 @@ export const scenarios: readonly Scenario[] = [
       const inner = library.nervous(10_000);
       const outer = inner === null ? null : library.retry(3, 1);
       if (inner === null || outer === null) return null;
-      await swallow(inner.run(failingWork));
+      await ignoreRejection(inner.run(failingWork));
       let attempts = 0;
-      await swallow(
+      await ignoreRejection(
         outer.run(() => {
           attempts++;
           return inner.run(successfulWork);
@@ -269,7 +272,7 @@ export const scenarios: readonly Scenario[] = [
         attempts++;
         return failingWork();
       };
-      watch(outer.run((signal) => middle.run(() => inner.run(work, signal), signal)));
+      trackPromise(outer.run((signal) => middle.run(() => inner.run(work, signal), signal)));
       await sleep(900);
       return verdict(attempts <= 8, `${attempts} attempts`);
     },
@@ -284,7 +287,7 @@ export const scenarios: readonly Scenario[] = [
           attempts++;
           return failingWork();
         };
-        await Promise.all(Array.from({ length: 300 }, () => swallow(guard.run(work))));
+        await Promise.all(Array.from({ length: 300 }, () => ignoreRejection(guard.run(work))));
         return verdict(attempts <= 300 * 1.2 + 10, `${(attempts / 300).toFixed(2)} times`);
       }),
   },
@@ -293,17 +296,17 @@ export const scenarios: readonly Scenario[] = [
     rule: 'Retry-After is heeded',
     ask: (library) =>
       withGuard(library.retry(1, 1), async (guard) => {
-        const atMs: number[] = [];
+        const attemptTimesMs: number[] = [];
         const error = Object.assign(new Error('HTTP 503'), { status: 503, retryAfterMs: 80, headers: new Headers() });
         error.headers.set('retry-after', '1');
-        watch(
+        trackPromise(
           guard.run(() => {
-            atMs.push(performance.now());
+            attemptTimesMs.push(performance.now());
             return Promise.reject(error);
           }),
         );
         await sleep(200);
-        const gapMs = (atMs[1] ?? Infinity) - (atMs[0] ?? 0);
+        const gapMs = (attemptTimesMs[1] ?? Infinity) - (attemptTimesMs[0] ?? 0);
         return verdict(gapMs >= 79, gapMs >= 79 ? 'it is' : 'it is not');
       }),
   },
@@ -316,7 +319,7 @@ export const scenarios: readonly Scenario[] = [
         const retryTimesMs: number[] = [];
         const calls = Array.from({ length: 100 }, () => {
           let attempts = 0;
-          return swallow(
+          return ignoreRejection(
             guard.run(() => {
               if (++attempts > 1) retryTimesMs.push(performance.now() - startedMs);
               return failingWork();
@@ -336,7 +339,7 @@ export const scenarios: readonly Scenario[] = [
         guard.onEvent(() => {
           throw new Error('a broken listener');
         });
-        const call = watch(guard.run(successfulWork));
+        const call = trackPromise(guard.run(successfulWork));
         await sleep(10);
         return verdict(call.state === 'ok', call.state === 'ok' ? 'it does not' : 'it does');
       }),
@@ -346,17 +349,17 @@ export const scenarios: readonly Scenario[] = [
     rule: 'a queued call that is aborted rejects and frees its place at once',
     ask: (library) =>
       withGuard(library.limit(1, 1), async (guard) => {
-        const running = watch(guard.run(() => sleep(100)));
+        const running = trackPromise(guard.run(() => sleep(100)));
         const controller = new AbortController();
-        const queued = watch(guard.run(successfulWork, controller.signal));
+        const queued = trackPromise(guard.run(successfulWork, controller.signal));
         await sleep(5);
         controller.abort();
         await sleep(5);
-        const next = watch(guard.run(successfulWork));
+        const next = trackPromise(guard.run(successfulWork));
         await sleep(5);
-        const freed = queued.state === 'failed' && next.state === 'pending' && running.state === 'pending';
-        const seen = queued.state === 'pending' ? 'stays in the queue' : freed ? 'it does' : 'its place stays taken';
-        return verdict(freed, seen);
+        const isFreed = queued.state === 'failed' && next.state === 'pending' && running.state === 'pending';
+        const seen = queued.state === 'pending' ? 'stays in the queue' : isFreed ? 'it does' : 'its place stays taken';
+        return verdict(isFreed, seen);
       }),
   },
   {
@@ -364,20 +367,20 @@ export const scenarios: readonly Scenario[] = [
     rule: 'a time-out for one call aborts that call only',
     ask: (library) =>
       withGuard(library.timeout(40), async (guard) => {
-        const slow = swallow(guard.run(hangingWork));
+        const slowCall = ignoreRejection(guard.run(hangingWork));
         await sleep(20);
         let aborted = false;
-        const other = swallow(
+        const otherCall = ignoreRejection(
           guard.run(async (signal) => {
-            const note = (): void => {
+            const onAbort = (): void => {
               aborted = true;
             };
-            signal?.addEventListener('abort', note);
+            signal?.addEventListener('abort', onAbort);
             await sleep(30);
-            signal?.removeEventListener('abort', note);
+            signal?.removeEventListener('abort', onAbort);
           }),
         );
-        await Promise.all([slow, other]);
+        await Promise.all([slowCall, otherCall]);
         return verdict(!aborted, aborted ? 'it aborts the others too' : 'that one only');
       }),
   },

@@ -1,6 +1,6 @@
 import { formatNotes } from '../kv/kv.ts';
 import { formatCompact, markdownTable } from '../markdown.ts';
-import type { Measured, SizeReport } from './size.ts';
+import type { RowResult, SizeReport } from './size.ts';
 import type { Cost } from './subject.ts';
 
 const COLUMNS = ['Polder ms', 'etcd ms', 'time', 'CPU', 'memory', 'put waits ms: Polder', 'etcd', 'ratio'] as const;
@@ -9,9 +9,9 @@ const MIN_CPU_MS = 1;
 
 export function formatSize(report: SizeReport): string {
   const rows = [['operation', 'size', ...COLUMNS], ...report.rows.map(formatCells)];
-  const widths = (rows[0] as string[]).map((_, at) => Math.max(...rows.map((row) => row[at]?.length ?? 0)));
+  const widths = (rows[0] as string[]).map((_, column) => Math.max(...rows.map((row) => row[column]?.length ?? 0)));
   const lines = rows.map((row) =>
-    row.map((cell, at) => (at === 0 ? cell.padEnd(widths[at] ?? 0) : cell.padStart(widths[at] ?? 0))).join('  '),
+    row.map((cell, column) => (column === 0 ? cell.padEnd(widths[column] ?? 0) : cell.padStart(widths[column] ?? 0))).join('  '),
   );
   return [...lines, ...listFailures(report), ...formatNotes(report), `${report.seconds.toFixed(0)} s`].join('\n');
 }
@@ -22,39 +22,39 @@ export function formatSizeTable(report: SizeReport): string {
   return [table, ...listFailures(report)].join('\n');
 }
 
-function formatCells({ title, size, polder, etcd }: Measured): string[] {
-  const ratio = (figure: keyof Cost, min = 0): string => {
+function formatCells({ title, size, polder, etcd }: RowResult): string[] {
+  const formatRatio = (figure: keyof Cost, min = 0): string => {
     if (!isCost(polder) || !isCost(etcd) || Math.min(polder[figure], etcd[figure]) <= min) return '';
     return (polder[figure] / etcd[figure]).toFixed(2);
   };
   return [
     title,
     size.toLocaleString('en'),
-    ms(polder, 'ms'),
-    ms(etcd, 'ms'),
-    ratio('ms'),
-    ratio('cpuMs', MIN_CPU_MS),
-    ratio('residentBytes'),
-    ms(polder, 'putMs'),
-    ms(etcd, 'putMs'),
-    ratio('putMs'),
+    formatDuration(polder, 'ms'),
+    formatDuration(etcd, 'ms'),
+    formatRatio('ms'),
+    formatRatio('cpuMs', MIN_CPU_MS),
+    formatRatio('residentBytes'),
+    formatDuration(polder, 'putMs'),
+    formatDuration(etcd, 'putMs'),
+    formatRatio('putMs'),
   ];
 }
 
-function isCost(measured: Measured['polder']): measured is Cost {
-  return typeof measured === 'object' && measured !== null;
+function isCost(result: RowResult['polder']): result is Cost {
+  return typeof result === 'object' && result !== null;
 }
 
-function ms(measured: Measured['polder'], figure: 'ms' | 'putMs'): string {
-  if (!isCost(measured)) return measured === null ? '' : 'failed';
-  return formatCompact(measured[figure]);
+function formatDuration(result: RowResult['polder'], figure: 'ms' | 'putMs'): string {
+  if (!isCost(result)) return result === null ? '' : 'failed';
+  return formatCompact(result[figure]);
 }
 
 /** Lists the failures without duplicates, because a store that could not be filled fails in every row. */
 function listFailures({ rows }: SizeReport): string[] {
   const lines = rows.flatMap(({ size, polder, etcd }) =>
-    Object.entries({ Polder: polder, etcd }).flatMap(([store, measured]) =>
-      typeof measured === 'string' ? [`${store}, ${size.toLocaleString('en')}: ${measured}`] : [],
+    Object.entries({ Polder: polder, etcd }).flatMap(([store, result]) =>
+      typeof result === 'string' ? [`${store}, ${size.toLocaleString('en')}: ${result}`] : [],
     ),
   );
   return [...new Set(lines)];

@@ -9,7 +9,7 @@ import { type BenchOptions, selectNames } from '../options.ts';
 import { type Cost, formatKey, Subject } from './subject.ts';
 
 const SIZES = { keys: [10_000, 100_000, 1_000_000], watches: [100, 1_000, 10_000] } as const;
-const QUICK = { keys: [10_000], watches: [100] } as const;
+const QUICK_SIZES = { keys: [10_000], watches: [100] } as const;
 const ROUNDS = 3;
 /** Short operations are repeated for this time, because the kernel counts CPU in steps of 10 ms. */
 const ROUND_MS = 200;
@@ -18,11 +18,11 @@ const OPERATION_TIMEOUT_MS = 40_000;
 /** Timeout for filling one store. On an idle machine, a million keys take a fraction of this time. */
 const FILL_TIMEOUT_MS = 60_000;
 /** Time budget of one row. No further round starts after it. */
-const ROW_MS = 5_000;
+const ROW_BUDGET_MS = 5_000;
 /** Time budget of the whole run. No round starts after it, so a run takes at most 3 minutes on an idle machine. */
 const BUDGET_MS = 150_000;
 const PAGE_KEYS = 1_000;
-const RESUMED = { watches: 100, changes: 1_000 } as const;
+const RESUME_PLAN = { watches: 100, changes: 1_000 } as const;
 /** V8 compiles and optimizes the code that a put runs during the first `warmUp` puts. */
 const WATCHED_PUTS = { warmUp: 10_000, puts: 2_000, callers: 16, keys: 10_000 } as const;
 
@@ -65,9 +65,9 @@ const ROWS: readonly Row[] = [
   },
   {
     name: 'resume',
-    title: `resume ${RESUMED.watches} watches, ${RESUMED.changes.toLocaleString('en')} changes behind`,
+    title: `resume ${RESUME_PLAN.watches} watches, ${RESUME_PLAN.changes.toLocaleString('en')} changes behind`,
     repeats: false,
-    run: (subject, _, { changing }) => subject.resume(RESUMED.watches, changing + 1, RESUMED.changes),
+    run: (subject, _, { changing }) => subject.resume(RESUME_PLAN.watches, changing + 1, RESUME_PLAN.changes),
   },
   { name: 'backup', title: 'backup', repeats: true, run: (subject, keys) => subject.backup(keys) },
   {
@@ -85,10 +85,10 @@ const ROWS: readonly Row[] = [
   },
   { name: 'restart', title: 'restart', repeats: false, run: async () => undefined },
 ];
-const PUTS = 'puts';
-const NO_TIME = 'no time was left';
+const PUTS_ROW = 'puts';
+const OUT_OF_TIME = 'no time was left';
 
-export interface Measured {
+export interface RowResult {
   readonly row: string;
   readonly title: string;
   /** Number of keys, or of watches for the row `puts`. */
@@ -100,14 +100,14 @@ export interface Measured {
 
 export interface SizeReport extends Pick<KvReport, 'load' | 'memoryFileSystem' | 'etcdVersion'> {
   readonly seconds: number;
-  readonly rows: readonly Measured[];
+  readonly rows: readonly RowResult[];
 }
 
 type Progress = (line: string) => void;
 
 export async function benchSize(progress: Progress, { quick, rows, sizes }: BenchOptions): Promise<SizeReport> {
-  const run = new SizeRun(progress, selectNames([...ROWS.map(({ name }) => name), PUTS], rows, '--row'));
-  const plan = quick ? QUICK : SIZES;
+  const run = new SizeRun(progress, selectNames([...ROWS.map(({ name }) => name), PUTS_ROW], rows, '--row'));
+  const plan = quick ? QUICK_SIZES : SIZES;
   const invalidSize = sizes.find((size) => ![...plan.keys, ...plan.watches].includes(size as never));
   if (invalidSize !== undefined)
     throw new Error(`--size is one of ${[...plan.watches, ...plan.keys].join(', ')}, not ${invalidSize}`);
@@ -115,13 +115,13 @@ export async function benchSize(progress: Progress, { quick, rows, sizes }: Benc
   // Watches and the largest stores come first, in case the time budget runs out.
   for (const watches of plan.watches.filter(isSelected)) await run.besideWatches(watches);
   for (const keys of plan.keys.filter(isSelected).toReversed()) await run.withKeys(keys);
-  const sortKey = ({ row, size }: Measured): number => (row === PUTS ? 0 : size);
+  const sortKey = ({ row, size }: RowResult): number => (row === PUTS_ROW ? 0 : size);
   const measured = run.measured.toSorted((a, b) => sortKey(a) - sortKey(b));
   return { ...describeMachine(), seconds: run.elapsedMs / 1_000, rows: measured };
 }
 
 class SizeRun {
-  readonly measured: Measured[] = [];
+  readonly measured: RowResult[] = [];
   readonly #progress: Progress;
   readonly #rows: readonly string[];
   readonly #stores = installedStores();
@@ -158,51 +158,51 @@ class SizeRun {
 
   /** Measures puts while the given number of watches is open on unrelated prefixes. */
   async besideWatches(watches: number): Promise<void> {
-    if (!this.#rows.includes(PUTS)) return;
+    if (!this.#rows.includes(PUTS_ROW)) return;
     const prepare = (subject: Subject): Promise<void> => prepareWatchedPuts(subject, watches);
     const title = `${WATCHED_PUTS.puts.toLocaleString('en')} puts, watches of other prefixes`;
     await this.#withSubjects(`${watches.toLocaleString('en')} watches`, prepare, (subjects) =>
-      this.#measure({ row: PUTS, title, size: watches }, subjects, measureWatchedPuts),
+      this.#measure({ row: PUTS_ROW, title, size: watches }, subjects, measureWatchedPuts),
     );
   }
 
   /** Starts and fills the stores, and stops them at the end. */
   async #withSubjects<State>(
-    what: string,
+    description: string,
     prepare: (subject: Subject) => Promise<State>,
     measure: (subjects: ReadonlyMap<Subject, State>) => Promise<void>,
   ): Promise<void> {
-    this.#log(`preparing ${what}`);
+    this.#log(`preparing ${description}`);
     this.#fillErrors = {};
     const subjects = new Map<Subject, State>();
-    const started: Subject[] = [];
+    const startedSubjects: Subject[] = [];
     try {
       for (const name of this.#stores) {
         const subject = await Subject.start(name);
-        started.push(subject);
+        startedSubjects.push(subject);
         try {
-          const leftMs = BUDGET_MS - this.elapsedMs;
-          if (leftMs <= 0) throw new Error(NO_TIME);
-          subjects.set(subject, await withTimeout(Math.min(leftMs, FILL_TIMEOUT_MS), prepare(subject)));
+          const remainingMs = BUDGET_MS - this.elapsedMs;
+          if (remainingMs <= 0) throw new Error(OUT_OF_TIME);
+          subjects.set(subject, await withTimeout(Math.min(remainingMs, FILL_TIMEOUT_MS), prepare(subject)));
         } catch (error) {
           this.#fillErrors[name] = `filling it: ${errorMessage(error)}`;
         }
       }
       await measure(subjects);
     } finally {
-      for (const subject of started) await subject.stop();
+      for (const subject of startedSubjects) await subject.stop();
     }
   }
 
   async #measure<State>(
-    row: Pick<Measured, 'row' | 'title' | 'size'>,
+    row: Pick<RowResult, 'row' | 'title' | 'size'>,
     subjects: ReadonlyMap<Subject, State>,
     run: (subject: Subject, state: State, round: number) => Promise<Cost>,
   ): Promise<void> {
     this.#log(`measuring ${row.title}, ${row.size.toLocaleString('en')}`);
     const costs = { polder: [] as Cost[], etcd: [] as Cost[] };
     const failures = { ...this.#fillErrors };
-    const endMs = Math.min(this.elapsedMs + ROW_MS, BUDGET_MS);
+    const endMs = Math.min(this.elapsedMs + ROW_BUDGET_MS, BUDGET_MS);
     for (let round = 0; round < ROUNDS && this.elapsedMs < endMs; round++) {
       for (const [subject, state] of subjects) {
         const { name } = subject;
@@ -217,15 +217,15 @@ class SizeRun {
         }
       }
     }
-    const costOf = (name: ComparedStore): Cost | string | null => {
+    const summarizeCost = (name: ComparedStore): Cost | string | null => {
       if (!this.#stores.includes(name)) return null;
-      return failures[name] ?? aggregateCosts(costs[name]) ?? NO_TIME;
+      return failures[name] ?? aggregateCosts(costs[name]) ?? OUT_OF_TIME;
     };
-    this.measured.push({ ...row, polder: costOf('polder'), etcd: costOf('etcd') });
+    this.measured.push({ ...row, polder: summarizeCost('polder'), etcd: summarizeCost('etcd') });
   }
 
-  #log(what: string): void {
-    this.#progress(`after ${(this.elapsedMs / 1_000).toFixed(0)} s: ${what}`);
+  #log(description: string): void {
+    this.#progress(`after ${(this.elapsedMs / 1_000).toFixed(0)} s: ${description}`);
   }
 }
 
@@ -235,7 +235,7 @@ async function fill(subject: Subject, keys: number): Promise<Revisions> {
   const filled = await subject.revision();
   await subject.fill(keys, 10);
   const changing = await subject.revision();
-  await subject.fill(RESUMED.changes);
+  await subject.fill(RESUME_PLAN.changes);
   // Wait for both stores to flush to disk, which they do at least once a second.
   await sleep(2_000);
   return { filled, changing };
@@ -293,7 +293,7 @@ function errorMessage(error: unknown): string {
 
 function aggregateCosts(costs: readonly Cost[]): Cost | null {
   if (costs.length === 0) return null;
-  const medianOf = (figure: keyof Cost): number => median(costs.map((cost) => cost[figure]));
+  const computeMedian = (figure: keyof Cost): number => median(costs.map((cost) => cost[figure]));
   const putMs = Math.max(...costs.map((cost) => cost.putMs));
-  return { ms: medianOf('ms'), cpuMs: medianOf('cpuMs'), residentBytes: medianOf('residentBytes'), putMs };
+  return { ms: computeMedian('ms'), cpuMs: computeMedian('cpuMs'), residentBytes: computeMedian('residentBytes'), putMs };
 }

@@ -10,11 +10,11 @@ import { Watches } from './watches.ts';
 const VALUE = Buffer.alloc(100, 0x61);
 const PREFIX = 'size/';
 /** The exclusive end of the prefix's key range. */
-const END = 'size0';
+const RANGE_END = 'size0';
 /** Both stores allow at most 128 operations per transaction by default. */
 const PUTS_PER_TXN = 100;
 const FILL_CONCURRENCY = 8;
-const STOP_MS = 20_000;
+const STOP_TIMEOUT_MS = 20_000;
 /** Pause between the small probe puts that run concurrently with an operation. */
 const PROBE_PAUSE_MS = 2;
 const SAMPLE_MS = 50;
@@ -42,13 +42,13 @@ export class Subject {
   readonly name: ComparedStore;
   readonly #cluster: Cluster;
   #connection: Http2Connection;
-  #prober: Http2Connection;
+  #probeConnection: Http2Connection;
 
-  private constructor(name: ComparedStore, cluster: Cluster, connection: Http2Connection, prober: Http2Connection) {
+  private constructor(name: ComparedStore, cluster: Cluster, connection: Http2Connection, probeConnection: Http2Connection) {
     this.name = name;
     this.#cluster = cluster;
     this.#connection = connection;
-    this.#prober = prober;
+    this.#probeConnection = probeConnection;
   }
 
   static async start(name: ComparedStore, checkout?: string): Promise<Subject> {
@@ -74,7 +74,7 @@ export class Subject {
   /** Writes every `step`th key from 0 up to `end`, `PUTS_PER_TXN` in a transaction. */
   async fill(end: number, step = 1): Promise<void> {
     let next = 0;
-    const filler = async (): Promise<void> => {
+    const runFiller = async (): Promise<void> => {
       while (next < end) {
         const puts: Uint8Array[] = [];
         for (; puts.length < PUTS_PER_TXN && next < end; next += step) {
@@ -84,18 +84,18 @@ export class Subject {
         await this.#call('KV/Txn', puts);
       }
     };
-    await Promise.all(Array.from({ length: FILL_CONCURRENCY }, filler));
+    await Promise.all(Array.from({ length: FILL_CONCURRENCY }, runFiller));
   }
 
   /** Puts keys of another prefix, with `callers` concurrent callers. */
   async putElsewhere(count: number, callers: number): Promise<void> {
     let next = 0;
-    const caller = async (): Promise<void> => {
+    const runCaller = async (): Promise<void> => {
       while (next < count) {
         await this.#call('KV/Put', [bytesField(1, Buffer.from(`elsewhere/${next++ % 100}`)), bytesField(2, VALUE)]);
       }
     };
-    await Promise.all(Array.from({ length: callers }, caller));
+    await Promise.all(Array.from({ length: callers }, runCaller));
   }
 
   /** Reads the keys starting at index `from`. `expected` is the number of keys that the response must contain. */
@@ -139,7 +139,7 @@ export class Subject {
   async resume(count: number, startRevision: number, eventsEach: number): Promise<void> {
     const watches = this.watches();
     try {
-      for (let i = 0; i < count; i++) watches.create({ key: PREFIX, rangeEnd: END, startRevision });
+      for (let i = 0; i < count; i++) watches.create({ key: PREFIX, rangeEnd: RANGE_END, startRevision });
       await watches.until(() => watches.events >= count * eventsEach);
     } finally {
       watches.close();
@@ -150,10 +150,10 @@ export class Subject {
 
   /** Measures an operation while another client keeps putting a small value. */
   async measured(operation: () => Promise<void>): Promise<Cost> {
-    let isOver = false;
+    let isDone = false;
     let putMs = 0;
     const probes = (async () => {
-      while (!isOver) {
+      while (!isDone) {
         const startMs = performance.now();
         await this.#probe();
         putMs = Math.max(putMs, performance.now() - startMs);
@@ -169,18 +169,18 @@ export class Subject {
       await operation();
       const ms = performance.now() - startMs;
       const cost = { ms, cpuMs: this.#cluster.cpuMs() - cpuMs };
-      isOver = true;
+      isDone = true;
       await probes;
       return { ...cost, residentBytes: Math.max(residentBytes, this.#residentBytes()), putMs };
     } finally {
-      isOver = true;
+      isDone = true;
       clearInterval(sampler);
     }
   }
 
   async #probe(): Promise<void> {
     const put = Buffer.concat([bytesField(1, Buffer.from('probe')), bytesField(2, Buffer.from('x'))]);
-    const bytes = await new Promise((resolve) => this.#prober.call('/etcdserverpb.KV/Put', put, resolve));
+    const bytes = await new Promise((resolve) => this.#probeConnection.call('/etcdserverpb.KV/Put', put, resolve));
     // The put fails when the store is stopped after a timeout. Pause to avoid a busy loop.
     if (bytes === null) await sleep(SAMPLE_MS);
   }
@@ -197,7 +197,7 @@ export class Subject {
     if (child !== null && isAlive(this.#member)) {
       const exited = once(child, 'exit');
       child.kill(signal);
-      await Promise.race([exited, sleep(STOP_MS, undefined, { ref: false })]);
+      await Promise.race([exited, sleep(STOP_TIMEOUT_MS, undefined, { ref: false })]);
       if (isAlive(this.#member)) child.kill('SIGKILL');
       await exited;
     }
@@ -222,18 +222,18 @@ export class Subject {
 
   async #connect(): Promise<void> {
     this.#connection = await connectToMember(this.#cluster);
-    this.#prober = await connectToMember(this.#cluster);
+    this.#probeConnection = await connectToMember(this.#cluster);
   }
 
   async stop(): Promise<void> {
     this.#connection.close();
-    this.#prober.close();
+    this.#probeConnection.close();
     await this.#cluster.stop();
   }
 }
 
 function encodeKeyRange(from: number, to?: number): Uint8Array[] {
-  return [bytesField(1, Buffer.from(formatKey(from))), bytesField(2, Buffer.from(to === undefined ? END : formatKey(to)))];
+  return [bytesField(1, Buffer.from(formatKey(from))), bytesField(2, Buffer.from(to === undefined ? RANGE_END : formatKey(to)))];
 }
 
 async function connectToMember({ members }: Cluster): Promise<Http2Connection> {

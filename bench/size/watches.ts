@@ -3,7 +3,7 @@ import { type ClientHttp2Session, type ClientHttp2Stream, connect } from 'node:h
 import { bytesField, varintField } from '../kv/protobuf.ts';
 
 const GRPC_HEADER_BYTES = 5;
-const [CREATED, CANCELED, EVENTS] = [3, 4, 11];
+const [CREATED_FIELD, CANCELED_FIELD, EVENTS_FIELD] = [3, 4, 11];
 const LENGTH_DELIMITED = 2;
 const WINDOW_BYTES = 2 ** 24;
 
@@ -46,8 +46,8 @@ export class Watches {
     this.#stream.write(Buffer.concat([header, message]));
   }
 
-  async until(isOver: () => boolean): Promise<void> {
-    while (!isOver()) {
+  async until(isDone: () => boolean): Promise<void> {
+    while (!isDone()) {
       if (this.#failure !== null) throw this.#failure;
       await new Promise<void>((resolve) => {
         this.#wake = resolve;
@@ -66,41 +66,41 @@ export class Watches {
 
   #onData(chunk: Buffer): void {
     const bytes = this.#buffered.length === 0 ? chunk : Buffer.concat([this.#buffered, chunk]);
-    let at = 0;
-    while (bytes.length - at >= GRPC_HEADER_BYTES) {
-      const end = at + GRPC_HEADER_BYTES + bytes.readUInt32BE(at + 1);
+    let offset = 0;
+    while (bytes.length - offset >= GRPC_HEADER_BYTES) {
+      const end = offset + GRPC_HEADER_BYTES + bytes.readUInt32BE(offset + 1);
       if (bytes.length < end) break;
-      this.#onResponse(bytes.subarray(at + GRPC_HEADER_BYTES, end));
-      at = end;
+      this.#onResponse(bytes.subarray(offset + GRPC_HEADER_BYTES, end));
+      offset = end;
     }
-    this.#buffered = bytes.subarray(at);
+    this.#buffered = bytes.subarray(offset);
     this.#wake();
   }
 
   #onResponse(message: Buffer): void {
-    for (const number of readFieldNumbers(message)) {
-      if (number === EVENTS) this.events++;
-      else if (number === CREATED) this.created++;
-      else if (number === CANCELED) this.#fail(new Error('the store has canceled a watch'));
+    for (const fieldNumber of readFieldNumbers(message)) {
+      if (fieldNumber === EVENTS_FIELD) this.events++;
+      else if (fieldNumber === CREATED_FIELD) this.created++;
+      else if (fieldNumber === CANCELED_FIELD) this.#fail(new Error('the store has canceled a watch'));
     }
   }
 }
 
 /** Yields the number of each field of a message that has only varints and length-delimited fields. */
 function* readFieldNumbers(message: Buffer): Generator<number> {
-  let at = 0;
-  const varint = (): number => {
+  let offset = 0;
+  const readVarint = (): number => {
     let [value, scale] = [0, 1];
     for (; ; scale *= 128) {
-      const byte = message[at++] as number;
+      const byte = message[offset++] as number;
       value += (byte & 0x7f) * scale;
       if (byte < 0x80) return value;
     }
   };
-  while (at < message.length) {
-    const tag = varint();
-    const value = varint();
-    if (tag % 8 === LENGTH_DELIMITED) at += value;
+  while (offset < message.length) {
+    const tag = readVarint();
+    const value = readVarint();
+    if (tag % 8 === LENGTH_DELIMITED) offset += value;
     yield Math.floor(tag / 8);
   }
 }

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { addDeprecatedAlias } from './deprecated-flag.ts';
 import { integer } from './integer-flag.ts';
 import { buildProgram } from './program.ts';
-import { processTerminal } from './terminal.ts';
+import { createProcessTerminal } from './terminal.ts';
 
 function parse(...args: string[]): unknown {
   const command = new Command()
@@ -29,7 +29,7 @@ test.each([
   ['zoo', '--starts'],
   ['chaos', '--stretch'],
 ])('polder %s still accepts %s, and its help names the replacement', async (name, flag) => {
-  const program = await buildProgram(name, processTerminal(), () => {});
+  const program = await buildProgram(name, createProcessTerminal(), () => {});
   const command = program.commands.find((each) => each.name() === name);
   expect(command?.options.find(({ long }) => long === flag)?.description).toMatch(/^deprecated: use --/);
 });

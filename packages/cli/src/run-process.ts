@@ -1,6 +1,6 @@
 import type { CommandGroup } from './cluster-groups.ts';
 import { runCommand } from './run-command.ts';
-import { processTerminal } from './terminal.ts';
+import { createProcessTerminal } from './terminal.ts';
 
 /** Runs the command that this process was started for, and ends the process. */
 export async function runProcess(groups: readonly CommandGroup[]): Promise<void> {
@@ -11,7 +11,7 @@ export async function runProcess(groups: readonly CommandGroup[]): Promise<void>
   // A lost diagnostic must not end a command or change its exit code.
   process.stderr.on('error', () => {});
 
-  const exitCode = await runCommand(groups, process.argv.slice(2), processTerminal());
+  const exitCode = await runCommand(groups, process.argv.slice(2), createProcessTerminal());
   // Without this, idle HTTP connections would keep the process alive for seconds.
   process.stdout.write('', () => process.exit(exitCode));
 }

@@ -12,27 +12,27 @@ export interface Terminal {
   style(style: Style, text: string): string;
 }
 
-export function processTerminal(): Terminal {
+export function createProcessTerminal(): Terminal {
   // As https://no-color.org defines it, an empty NO_COLOR has no effect.
-  const plain = (process.env['NO_COLOR'] ?? '') !== '' || process.stderr.isTTY !== true;
+  const isColorDisabled = (process.env['NO_COLOR'] ?? '') !== '' || process.stderr.isTTY !== true;
   return {
     data: (text) => void process.stdout.write(`${text}\n`),
     bytes: (bytes) => void process.stdout.write(bytes),
     progress: (text) => void process.stderr.write(`${text}\n`),
-    style: (style, text) => (plain ? text : styleText(style, text, { validateStream: false })),
+    style: (style, text) => (isColorDisabled ? text : styleText(style, text, { validateStream: false })),
   };
 }
 
 /** Aligns the columns, with two spaces between them. Escapes control characters, so that each row stays one line. */
-export function formatTable(heads: readonly string[], cells: readonly (readonly string[])[]): string {
+export function formatTable(headers: readonly string[], cells: readonly (readonly string[])[]): string {
   const rows = cells.map((row) => row.map(visibleLine));
-  const widths = heads.map((head, column) => Math.max(head.length, ...rows.map((row) => (row[column] ?? '').length)));
-  const line = (row: readonly string[]): string =>
+  const widths = headers.map((head, column) => Math.max(head.length, ...rows.map((row) => (row[column] ?? '').length)));
+  const formatRow = (row: readonly string[]): string =>
     row
       .map((cell, column) => cell.padEnd(widths[column] ?? 0))
       .join('  ')
       .trimEnd();
-  return [line(heads), ...rows.map(line)].join('\n');
+  return [formatRow(headers), ...rows.map(formatRow)].join('\n');
 }
 
 export function formatMs(durationMs: number): string {

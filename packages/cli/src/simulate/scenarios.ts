@@ -60,12 +60,12 @@ export async function loadScenario(source: ScenarioSource): Promise<AnyScenario>
   } catch (cause) {
     throw usageError(`Cannot load ${path}: ${messageOf(cause)}`, cause);
   }
-  const found = module[exported];
-  if (isScenario(found)) return found;
+  const candidate = module[exported];
+  if (isScenario(candidate)) return candidate;
   const names = Object.keys(module).filter((name) => isScenario(module[name]));
-  const others = names.length === 0 ? 'it has no export that is' : `--export could name ${names.join(', ')}`;
+  const hint = names.length === 0 ? 'it has no export that is' : `--export could name ${names.join(', ')}`;
   throw usageError(
-    `${path}: the export "${exported}" is not a scenario made with scenario() of @polder/testing (${others})`,
+    `${path}: the export "${exported}" is not a scenario made with scenario() of @polder/testing (${hint})`,
   );
 }
 

@@ -17,25 +17,26 @@ let directory: string;
 const quotedModuleUrl = (name: string) => JSON.stringify(pathToFileURL(createRequire(import.meta.url).resolve(name)));
 
 /** The header of a user's module. Its absolute imports work in any directory. */
-const MODULE = `
+const MODULE_HEADER = `
   import { RAFT_RULES } from ${quotedModuleUrl('@polder/core')};
   import { generalRaft, raftSteady, Scenario } from ${quotedModuleUrl('@polder/core/simulation')};
   const during = (troubleUs, { spec }) => new Scenario({ ...spec, options: { ...spec.options, troubleUs } });
 `;
 
 /**
- * The general campaign with a short fault phase, so that the tests are quick. The user's module defines the same one.
+ * Raft's general random-fault scenario with a short fault phase, so that the tests are quick. The user's module defines
+ * the same one.
  */
-const QUICK_US = 400_000;
+const QUICK_FAULT_PHASE_US = 400_000;
 const { spec } = generalRaft();
-const quick = new Scenario({ ...spec, options: { ...spec.options, faultPhaseUs: QUICK_US } });
+const quickScenario = new Scenario({ ...spec, options: { ...spec.options, faultPhaseUs: QUICK_FAULT_PHASE_US } });
 
 beforeAll(() => {
   directory = temporaryDirectory();
   writeFileSync(
     join(directory, 'own.mjs'),
-    `${MODULE}
-      export const quick = during(${QUICK_US}, generalRaft());
+    `${MODULE_HEADER}
+      export const quick = during(${QUICK_FAULT_PHASE_US}, generalRaft());
       const isCalm = ({ faults }) => faults.pause === undefined || 'somebody is paused';
       export const calm = quick.always({ name: 'No pause', holds: isCalm });
       export const blind = during(1_000, generalRaft()).sometimes('a unicorn passes', () => false);
@@ -44,7 +45,7 @@ beforeAll(() => {
   );
   writeFileSync(
     join(directory, 'endless.mjs'),
-    `${MODULE.trim().split('\n')[1]?.replace('generalRaft, raftSteady, Scenario', 'direct, participants, scenario')}
+    `${MODULE_HEADER.trim().split('\n')[1]?.replace('generalRaft, raftSteady, Scenario', 'direct, participants, scenario')}
 class Spinning {
   state = {};
   onStart() {}
@@ -62,13 +63,13 @@ export default scenario({
   // The type annotations show that scenarios may be TypeScript.
   writeFileSync(
     join(directory, 'broken.ts'),
-    `${MODULE.replace('(troubleUs, { spec })', '(troubleUs: number, { spec }: Scenario)')}
+    `${MODULE_HEADER.replace('(troubleUs, { spec })', '(troubleUs: number, { spec }: Scenario)')}
       export default during(500_000, raftSteady({ rules: { ...RAFT_RULES, mayGrantVote: () => true } }));
     `,
   );
 });
 
-const QUICK = ['--scenario', 'own.mjs', '--export', 'quick'] as const;
+const QUICK_FLAGS = ['--scenario', 'own.mjs', '--export', 'quick'] as const;
 
 interface CommandResult {
   readonly code: number | string;
@@ -76,10 +77,10 @@ interface CommandResult {
   readonly progress: string;
 }
 
-function polder(...words: string[]): Promise<CommandResult> {
+function polder(...args: string[]): Promise<CommandResult> {
   return new Promise((resolve) => {
     const options = { cwd: directory, env: { ...process.env, NO_COLOR: '1' } };
-    execFile(process.execPath, [COMMAND, ...words], options, (error, out, progress) => {
+    execFile(process.execPath, [COMMAND, ...args], options, (error, out, progress) => {
       resolve({ code: error === null ? 0 : (error.code ?? 'killed'), out, progress });
     });
   });
@@ -93,9 +94,9 @@ function deterministicFields(report: CampaignReport): Partial<CampaignReport> {
 }
 
 test('a hunt on two threads has the same results as its seeds have in this process', async () => {
-  const { code, out } = await polder('hunt', ...QUICK, '--seeds', '4', '--from', '11', '--threads', '2', '--json');
+  const { code, out } = await polder('hunt', ...QUICK_FLAGS, '--seeds', '4', '--from', '11', '--threads', '2', '--json');
   const json = JSON.parse(out);
-  const inProcess = quick.run({ from: 11, seeds: 4 });
+  const inProcess = quickScenario.run({ from: 11, seeds: 4 });
   expect(deterministicFields(json)).toEqual(deterministicFields(inProcess));
   expect(json.simulatedSeconds).toBeCloseTo(inProcess.simulatedUs / 1_000_000, 6);
   expect(json).toMatchObject({ threads: 2, interrupted: false, traces: [] });
@@ -116,10 +117,10 @@ test('the parts of a campaign together have the same results as the whole', asyn
 });
 
 test('finds a violation in the scenario of a file, shrinks it, saves it and replays it', async () => {
-  const found = await polder('hunt', '--scenario', 'broken.ts', '--seeds', '40', '--out', 'found');
-  expect(found.code).toBe(1);
-  expect(found.out).toMatch(/Seed \d+ violates the invariant ".+":/);
-  expect(found.out).toContain('shrunk to a minimal trace');
+  const hunt = await polder('hunt', '--scenario', 'broken.ts', '--seeds', '40', '--out', 'found');
+  expect(hunt.code).toBe(1);
+  expect(hunt.out).toMatch(/Seed \d+ violates the invariant ".+":/);
+  expect(hunt.out).toContain('shrunk to a minimal trace');
   const [page, name, ...others] = readdirSync(join(directory, 'found')).toSorted();
   expect(others).toEqual([]);
   expect(page).toBe(name?.replace('.trace.json', '.html'));
@@ -129,16 +130,16 @@ test('finds a violation in the scenario of a file, shrinks it, saves it and repl
   expect(trace.script.length).toBeLessThan(10);
 
   // Runs the command that the hunt printed.
-  const [, command = ''] = /^ {2}(?:npx )?polder (replay .*)$/m.exec(found.out) ?? [];
+  const [, command = ''] = /^ {2}(?:npx )?polder (replay .*)$/m.exec(hunt.out) ?? [];
   expect(command).toBe(`replay ${file} --scenario broken.ts`);
-  const again = await polder(...command.split(' '));
-  expect(again.code).toBe(1);
-  expect(again.out).toContain(`${file} still violates "${trace.violation?.rule}"`);
-  expect(again.out).toContain(trace.violation?.sentence);
+  const replay = await polder(...command.split(' '));
+  expect(replay.code).toBe(1);
+  expect(replay.out).toContain(`${file} still violates "${trace.violation?.rule}"`);
+  expect(replay.out).toContain(trace.violation?.sentence);
 
-  const fixed = await polder('replay', file, '--json');
-  expect(fixed.code).toBe(0);
-  expect(JSON.parse(fixed.out)).toMatchObject({ outcome: 'none', violation: null, recorded: trace.violation });
+  const builtInReplay = await polder('replay', file, '--json');
+  expect(builtInReplay.code).toBe(0);
+  expect(JSON.parse(builtInReplay.out)).toMatchObject({ outcome: 'none', violation: null, recorded: trace.violation });
 
   const renamed = { ...trace, frames: [{ from: 1, to: 2, kind: 'ballot', nth: 0, delaysUs: [] }] };
   writeFileSync(join(directory, 'renamed.json'), formatTrace(renamed));
@@ -155,8 +156,8 @@ test('finds a violation in the scenario of a file, shrinks it, saves it and repl
 
 test('finds the lowest seed with any number of threads', async () => {
   const findSeed = async (threads: string): Promise<number> => {
-    const words = ['--scenario', 'own.mjs', '--export', 'calm', '--seeds', '40', '--threads', threads, '--json'];
-    const { out } = await polder('hunt', ...words);
+    const args = ['--scenario', 'own.mjs', '--export', 'calm', '--seeds', '40', '--threads', threads, '--json'];
+    const { out } = await polder('hunt', ...args);
     return JSON.parse(out).traces[0].seed;
   };
   const singleThreadSeed = await findSeed('1');
@@ -165,8 +166,8 @@ test('finds the lowest seed with any number of threads', async () => {
 });
 
 test('Ctrl-C ends a hunt with a summary', async () => {
-  const words = ['hunt', ...QUICK, '--for', '10m', '--resume', 'interrupted.json'];
-  const child = spawn(process.execPath, [COMMAND, ...words], { cwd: directory, stdio: ['ignore', 'pipe', 'pipe'] });
+  const args = ['hunt', ...QUICK_FLAGS, '--for', '10m', '--resume', 'interrupted.json'];
+  const child = spawn(process.execPath, [COMMAND, ...args], { cwd: directory, stdio: ['ignore', 'pipe', 'pipe'] });
   let out = '';
   child.stdout.on('data', (chunk) => (out += chunk));
   child.stderr.resume();
@@ -180,25 +181,25 @@ test('Ctrl-C ends a hunt with a summary', async () => {
 });
 
 test('a resumed campaign has the same results as an uninterrupted one', async () => {
-  const first = await polder('hunt', ...QUICK, '--seeds', '3', '--resume', 'campaign.json', '--json');
+  const first = await polder('hunt', ...QUICK_FLAGS, '--seeds', '3', '--resume', 'campaign.json', '--json');
   expect(first.code).toBe(0);
   expect(JSON.parse(readFileSync(join(directory, 'campaign.json'), 'utf8')).done).toEqual([[1, 3]]);
-  const second = await polder('hunt', ...QUICK, '--seeds', '6', '--resume', 'campaign.json', '--json');
-  expect(deterministicFields(JSON.parse(second.out))).toEqual(deterministicFields(quick.run({ seeds: 6 })));
+  const second = await polder('hunt', ...QUICK_FLAGS, '--seeds', '6', '--resume', 'campaign.json', '--json');
+  expect(deterministicFields(JSON.parse(second.out))).toEqual(deterministicFields(quickScenario.run({ seeds: 6 })));
   expect(JSON.parse(second.out).realSeconds).toBeGreaterThan(JSON.parse(first.out).realSeconds);
-  const other = await polder('hunt', '--scenario', 'broken.ts', '--seeds', '6', '--resume', 'campaign.json');
-  expect(other).toMatchObject({ code: 2, out: '' });
-  expect(other.progress).toContain('it belongs to another campaign, with --scenario ');
+  const otherCampaign = await polder('hunt', '--scenario', 'broken.ts', '--seeds', '6', '--resume', 'campaign.json');
+  expect(otherCampaign).toMatchObject({ code: 2, out: '' });
+  expect(otherCampaign.progress).toContain('it belongs to another campaign, with --scenario ');
 });
 
 test('a resumed campaign reports that an earlier violation no longer occurs, and finishes', async () => {
-  const words = ['hunt', ...QUICK, '--keep-going', '--resume', 'repaired.json'] as const;
-  await polder(...words, '--seeds', '1');
+  const args = ['hunt', ...QUICK_FLAGS, '--keep-going', '--resume', 'repaired.json'] as const;
+  await polder(...args, '--seeds', '1');
   const path = join(directory, 'repaired.json');
-  const saved = JSON.parse(readFileSync(path, 'utf8'));
-  saved.report.violations = [{ seed: 1, rule: 'Old Rule', sentence: 'it broke', atUs: 1 }];
-  writeFileSync(path, JSON.stringify(saved));
-  const { code, out, progress } = await polder(...words, '--seeds', '2');
+  const checkpoint = JSON.parse(readFileSync(path, 'utf8'));
+  checkpoint.report.violations = [{ seed: 1, rule: 'Old Rule', sentence: 'it broke', atUs: 1 }];
+  writeFileSync(path, JSON.stringify(checkpoint));
+  const { code, out, progress } = await polder(...args, '--seeds', '2');
   expect(progress).toContain('Seed 1 violated "Old Rule" in an earlier session, but passes with the current code.');
   expect(out).toContain('2 seeds, 1 violation: Old Rule (seed 1)');
   expect(code).toBe(1);
@@ -235,16 +236,16 @@ test('asynchronous code that awaits forever without advancing time also ends the
 });
 
 test('a hunt of 100 seeds exits with 1 if an expected event never occurred (D5)', async () => {
-  const words = ['--scenario', 'own.mjs', '--export', 'blind', '--seeds', '100', '--json'];
-  const { code, out } = await polder('hunt', ...words);
+  const args = ['--scenario', 'own.mjs', '--export', 'blind', '--seeds', '100', '--json'];
+  const { code, out } = await polder('hunt', ...args);
   expect(code).toBe(1);
   expect(JSON.parse(out)).toMatchObject({ seeds: 100, violations: [] });
   expect(JSON.parse(out).unseen).toContain('a unicorn passes');
 });
 
 test('sim prints a line of JSON for each event, and the same lines for the same seed', async () => {
-  const words = ['sim', '--members', '3', '--for', '2s', '--seed', '5', '--json'];
-  const { code, out, progress } = await polder(...words);
+  const args = ['sim', '--members', '3', '--for', '2s', '--seed', '5', '--json'];
+  const { code, out, progress } = await polder(...args);
   expect(code).toBe(0);
   const events = out
     .trimEnd()
@@ -253,7 +254,7 @@ test('sim prints a line of JSON for each event, and the same lines for the same 
   expect(events[0]).toEqual({ type: 'begin', atUs: 0, seed: 5, members: 3, forUs: 2_000_000 });
   expect(events.at(-1)).toMatchObject({ type: 'end', report: { seed: 5, members: 3, violation: null } });
   expect(progress).toContain('polder sim --members 3 --for 2s --seed 5');
-  expect((await polder(...words)).out).toBe(out);
+  expect((await polder(...args)).out).toBe(out);
 });
 
 test('zoo --bug tests one bug, and exits with 1 if it is missed', async () => {

@@ -6,15 +6,15 @@ import { shellWord } from '../shell-word.ts';
 import type { Terminal } from '../terminal.ts';
 
 /** Converts a backup to an etcd snapshot. */
-export async function exportSnapshot(file: string, to: string, terminal: Terminal): Promise<void> {
-  if (existsSync(to)) throw new CommandError(ExitCode.failure, `${to} already exists. Choose another name.`);
+export async function exportSnapshot(file: string, targetPath: string, terminal: Terminal): Promise<void> {
+  if (existsSync(targetPath)) throw new CommandError(ExitCode.failure, `${targetPath} already exists. Choose another name.`);
   try {
-    const { keys, revision } = await writeEtcdFile(file, to);
+    const { keys, revision } = await writeEtcdFile(file, targetPath);
     terminal.progress(
-      `Wrote ${keys} keys at revision ${revision} to ${to}, without users and roles. Next: etcdctl snapshot restore ${shellWord(to)}`,
+      `Wrote ${keys} keys at revision ${revision} to ${targetPath}, without users and roles. Next: etcdctl snapshot restore ${shellWord(targetPath)}`,
     );
   } catch (error) {
-    await rm(to, { force: true });
+    await rm(targetPath, { force: true });
     throw new CommandError(ExitCode.failure, `Nothing was exported from ${file}: ${messageOf(error)}`, {
       cause: error,
     });

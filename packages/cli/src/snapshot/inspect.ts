@@ -33,7 +33,7 @@ export async function inspectSnapshot(file: string): Promise<SnapshotSummary> {
   return { file, index, term, ...summary, fileBytes };
 }
 
-export function summaryTable(summary: SnapshotSummary): string {
+export function formatSummary(summary: SnapshotSummary): string {
   const { index, term, revision, compactRevision, keys, pastVersions, sizeBytes, fileBytes } = summary;
   return formatTable(
     ['REVISION', 'KEYS', 'PAST VERSIONS', 'COMPACTED', 'DATA BYTES', 'FILE BYTES', 'INDEX', 'TERM', 'CHECKSUM'],

@@ -6,7 +6,7 @@ import { type ClusterFlags, locate } from '../cluster/locate.ts';
 import { integer } from '../integer-flag.ts';
 import type { Terminal } from '../terminal.ts';
 import { exportSnapshot } from './export.ts';
-import { inspectSnapshot, summaryTable } from './inspect.ts';
+import { inspectSnapshot, formatSummary } from './inspect.ts';
 import { type RestoreCommand, restoreSnapshot } from './restore.ts';
 import { saveSnapshot } from './save.ts';
 
@@ -28,7 +28,7 @@ export function addSnapshot(program: Command, terminal: Terminal): void {
     .option('--json', 'print JSON')
     .action(async (file: string, options: { json?: boolean }) => {
       const summary = await inspectSnapshot(file);
-      terminal.data(options.json ? JSON.stringify(summary) : summaryTable(summary));
+      terminal.data(options.json ? JSON.stringify(summary) : formatSummary(summary));
     });
   snapshot
     .command('export <file> <etcd-file>')

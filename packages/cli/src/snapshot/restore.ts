@@ -39,29 +39,29 @@ export async function restoreSnapshot(file: string, options: RestoreCommand, ter
   }
   const existed = await expectEmpty(directory);
   const { revision, keys } = await inspectSnapshot(file);
-  const made = `${keys} keys at revision ${revision + bumpRevision}`;
+  const description = `${keys} keys at revision ${revision + bumpRevision}`;
   if (name !== undefined && cluster !== undefined) {
     const member = { file, dataDirectory: directory, cluster, member: name, consensus, bumpRevision };
     await restoreOrCleanUp(directory, existed, () => restoreMember(member));
-    terminal.progress(`Restored ${made} to ${directory}, for member ${name} of the new cluster ${cluster}.`);
+    terminal.progress(`Restored ${description} to ${directory}, for member ${name} of the new cluster ${cluster}.`);
     return;
   }
   const plan = await newPlan(members, options.basePort);
   await restoreOrCleanUp(directory, existed, () => restoreAll(directory, plan, { file, consensus, bumpRevision }));
   const flag = consensus === 'raft' ? '' : ` --consensus ${consensus}`;
   terminal.progress(
-    `Restored ${made} to ${directory}, for a new ${members}-member cluster. Start it: ${polderCommand()} up --data ${shellWord(options.data)}${flag}`,
+    `Restored ${description} to ${directory}, for a new ${members}-member cluster. Start it: ${polderCommand()} up --data ${shellWord(options.data)}${flag}`,
   );
 }
 
 async function restoreAll(
   directory: string,
   plan: Plan,
-  how: { readonly file: string; readonly consensus: string; readonly bumpRevision: number },
+  source: { readonly file: string; readonly consensus: string; readonly bumpRevision: number },
 ): Promise<void> {
   makeDirectory(directory);
   for (const { name: member } of plan.members) {
-    await restoreMember({ ...how, dataDirectory: join(directory, member), cluster: plan.cluster, member });
+    await restoreMember({ ...source, dataDirectory: join(directory, member), cluster: plan.cluster, member });
   }
   const control = { url: '', token: '' };
   writeClusterFile(directory, { version: CLUSTER_FILE_VERSION, breakable: false, pid: 0, control, ...plan });
@@ -71,11 +71,11 @@ async function restoreOrCleanUp(directory: string, existed: boolean, restore: ()
   try {
     await restore();
   } catch (error) {
-    const left = await removeRestored(directory, existed).then(
+    const leftoverNote = await removeRestored(directory, existed).then(
       () => '',
       () => ` Incomplete data is still in ${directory}.`,
     );
-    throw new CommandError(ExitCode.failure, `Nothing was restored: ${messageOf(error).replace(/\.?$/, '.')}${left}`, {
+    throw new CommandError(ExitCode.failure, `Nothing was restored: ${messageOf(error).replace(/\.?$/, '.')}${leftoverNote}`, {
       cause: error,
     });
   }
@@ -83,8 +83,8 @@ async function restoreOrCleanUp(directory: string, existed: boolean, restore: ()
 
 /** Deletes the restored files. Keeps a directory that existed before, because a disk may be mounted there. */
 async function removeRestored(directory: string, existed: boolean): Promise<void> {
-  const made = existed ? (await listFiles(directory)).map((name) => join(directory, name)) : [directory];
-  for (const path of made) await rm(path, { recursive: true, force: true });
+  const description = existed ? (await listFiles(directory)).map((name) => join(directory, name)) : [directory];
+  for (const path of description) await rm(path, { recursive: true, force: true });
 }
 
 /** Throws if the directory has files. Returns whether it exists. */

@@ -19,11 +19,11 @@ export async function saveSnapshot(
   terminal: Terminal,
 ): Promise<void> {
   const { name, url } = await chooseSource(located, member);
-  const part = `${file}.${randomBytes(4).toString('hex')}.part`;
+  const tempPath = `${file}.${randomBytes(4).toString('hex')}.part`;
   try {
-    const sha256 = await download(url, part);
-    const { revision, keys, fileBytes } = await inspectSnapshot(part);
-    await rename(part, file);
+    const sha256 = await download(url, tempPath);
+    const { revision, keys, fileBytes } = await inspectSnapshot(tempPath);
+    await rename(tempPath, file);
     await syncDirectory(dirname(file));
     terminal.progress(`${file}: ${keys} keys at revision ${revision}, ${fileBytes} bytes, from ${name}`);
     terminal.data(sha256);
@@ -31,7 +31,7 @@ export async function saveSnapshot(
     if (error instanceof CommandError) throw error;
     throw new CommandError(ExitCode.failure, `No backup was made from ${name}: ${messageOf(error)}`, { cause: error });
   } finally {
-    await rm(part, { force: true });
+    await rm(tempPath, { force: true });
   }
 }
 
@@ -39,8 +39,8 @@ async function chooseSource(
   { members }: LocatedCluster,
   name: string | undefined,
 ): Promise<{ name: string; url: string }> {
-  const given = members.find((each) => each.name === name);
-  if (given !== undefined) return given;
+  const namedMember = members.find((each) => each.name === name);
+  if (namedMember !== undefined) return namedMember;
   const statuses = await Promise.all(members.map(({ url }) => fetchStatus(url)));
   if (name !== undefined) {
     // With --endpoints, only the members themselves know their names.
@@ -55,11 +55,11 @@ async function chooseSource(
   throw new CommandError(ExitCode.noCluster, text);
 }
 
-async function download(url: string, part: string): Promise<string> {
-  const silence = new AbortController();
-  const timer = setTimeout(() => silence.abort(new Error(`no data for ${IDLE_TIMEOUT_MS / 1_000} s`)), IDLE_TIMEOUT_MS);
+async function download(url: string, tempPath: string): Promise<string> {
+  const idleTimeout = new AbortController();
+  const timer = setTimeout(() => idleTimeout.abort(new Error(`no data for ${IDLE_TIMEOUT_MS / 1_000} s`)), IDLE_TIMEOUT_MS);
   try {
-    return await receive(url, part, silence.signal, () => timer.refresh());
+    return await receive(url, tempPath, idleTimeout.signal, () => timer.refresh());
   } finally {
     clearTimeout(timer);
   }
@@ -74,18 +74,18 @@ function parseErrorCode(body: string): unknown {
   }
 }
 
-async function receive(url: string, part: string, signal: AbortSignal, onBytes: () => void): Promise<string> {
+async function receive(url: string, tempPath: string, signal: AbortSignal, onBytes: () => void): Promise<string> {
   const response = await memberClientFor(url).fetch('/polder/snapshot', { asUser: true, signal });
   if (!response.ok || response.body === null) {
     const text = (await response.text()).trim();
     const needsRoot = response.status === 401 || parseErrorCode(text) === 'PermissionDenied';
-    const why = needsRoot
+    const message = needsRoot
       ? `${url} sends backups only to users with the role root. Check --user NAME and --password-file FILE.`
       : `${url}/polder/snapshot refused: ${response.status} ${text}`;
-    throw new CommandError(ExitCode.failure, why);
+    throw new CommandError(ExitCode.failure, message);
   }
   const hash = createHash('sha256');
-  const handle = await open(part, 'wx', 0o600);
+  const handle = await open(tempPath, 'wx', 0o600);
   try {
     for await (const bytes of response.body as AsyncIterable<Uint8Array>) {
       onBytes();

@@ -11,38 +11,38 @@ import { Etcd3 } from 'etcd3';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 
 const COMMAND = fileURLToPath(new URL('../../bin/polder.js', import.meta.url));
-const run = promisify(execFile);
+const execFileAsync = promisify(execFile);
 const KEYS = 40;
 /** Large enough for several pieces of the backup and several flushes of the store. */
 const VALUE = 'v'.repeat(20_000);
 
 let directory = '';
-let running: ChildProcess | null = null;
+let upProcess: ChildProcess | null = null;
 
 const environment = () => ({ ...process.env, NO_COLOR: '1', XDG_STATE_HOME: join(directory, 'state') });
-const path = (name: string) => join(directory, name);
+const pathTo = (name: string) => join(directory, name);
 
 async function polder(...args: string[]): Promise<string> {
-  const { stdout } = await run(process.execPath, [COMMAND, ...args], { env: environment(), maxBuffer: 1 << 24 });
+  const { stdout } = await execFileAsync(process.execPath, [COMMAND, ...args], { env: environment(), maxBuffer: 1 << 24 });
   return stdout;
 }
 
 /** Returns the error of a command that must fail. */
 async function expectFailure(...args: string[]): Promise<string> {
-  const failed = await polder(...args).then(
+  const failure = await polder(...args).then(
     () => null,
     (error: { code: number; stderr: string }) => error,
   );
-  expect(failed?.code).toBe(1);
-  return failed?.stderr ?? '';
+  expect(failure?.code).toBe(1);
+  return failure?.stderr ?? '';
 }
 
-async function up(...args: string[]): Promise<void> {
+async function startCluster(...args: string[]): Promise<void> {
   const child = spawn(process.execPath, [COMMAND, 'up', '--base-port=0', ...args], {
     env: environment(),
     stdio: ['pipe', 'pipe', 'pipe'],
   });
-  running = child;
+  upProcess = child;
   child.stdout.resume();
   await new Promise<void>((resolve, reject) => {
     createInterface({ input: child.stderr }).on('line', (line) => line.startsWith('The cluster stays up') && resolve());
@@ -50,9 +50,9 @@ async function up(...args: string[]): Promise<void> {
   });
 }
 
-async function down(): Promise<void> {
-  const child = running;
-  running = null;
+async function stopCluster(): Promise<void> {
+  const child = upProcess;
+  upProcess = null;
   if (child === null || child.exitCode !== null) return;
   child.removeAllListeners('exit');
   child.kill('SIGTERM');
@@ -76,66 +76,66 @@ beforeAll(() => {
 });
 
 afterAll(async () => {
-  await down();
+  await stopCluster();
 });
 
 describe('polder snapshot', () => {
   it('saves a running cluster, summarizes the file, and restores it to a new cluster', async () => {
-    await up('--members', '1', '--data', path('old'));
+    await startCluster('--members', '1', '--data', pathTo('old'));
     await fill();
-    const before = await polder('get', 'key', '--prefix');
-    await polder('snapshot', 'save', path('backup'));
-    const summary = JSON.parse(await polder('snapshot', 'status', path('backup'), '--json'));
+    const valuesBefore = await polder('get', 'key', '--prefix');
+    await polder('snapshot', 'save', pathTo('backup'));
+    const summary = JSON.parse(await polder('snapshot', 'status', pathTo('backup'), '--json'));
     expect(summary).toMatchObject({ revision: KEYS + 2, keys: 29, compactRevision: 0 });
-    expect(summary.fileBytes).toBe((await readFile(path('backup'))).length);
-    expect(await polder('snapshot', 'status', path('backup'))).toContain('holds');
+    expect(summary.fileBytes).toBe((await readFile(pathTo('backup'))).length);
+    expect(await polder('snapshot', 'status', pathTo('backup'))).toContain('holds');
     expect((await readdir(directory)).filter((name) => name.endsWith('.part'))).toEqual([]);
-    await down();
+    await stopCluster();
 
-    await polder('snapshot', 'restore', path('backup'), '--data', path('new'), '--bump-revision', '0');
-    await up('--data', path('new'));
-    expect(await polder('get', 'key', '--prefix')).toBe(before);
+    await polder('snapshot', 'restore', pathTo('backup'), '--data', pathTo('new'), '--bump-revision', '0');
+    await startCluster('--data', pathTo('new'));
+    expect(await polder('get', 'key', '--prefix')).toBe(valuesBefore);
     expect(await polder('get', 'key 3', '--rev', '6')).toContain('3 ');
     await polder('put', 'later', 'x');
-    await down();
+    await stopCluster();
     const [oldIdentity, newIdentity] = await Promise.all(
-      ['old/m1', 'new/m1'].map(async (member) => JSON.parse(await readFile(path(`${member}/identity.json`), 'utf8'))),
+      ['old/m1', 'new/m1'].map(async (member) => JSON.parse(await readFile(pathTo(`${member}/identity.json`), 'utf8'))),
     );
     expect(newIdentity.cluster).not.toBe(oldIdentity.cluster);
     expect(newIdentity.directory).not.toBe(oldIdentity.directory);
   });
 
   it('rejects damaged and incomplete files and directories that are not empty, and leaves no files', async () => {
-    const bytes = await readFile(path('backup'));
-    await writeFile(path('cut'), bytes.subarray(0, bytes.length - 5));
-    await writeFile(path('damaged'), bytes);
-    const handle = await open(path('damaged'), 'r+');
+    const bytes = await readFile(pathTo('backup'));
+    await writeFile(pathTo('cut'), bytes.subarray(0, bytes.length - 5));
+    await writeFile(pathTo('damaged'), bytes);
+    const handle = await open(pathTo('damaged'), 'r+');
     await handle.write('x', bytes.length >> 1);
     await handle.close();
     for (const file of ['cut', 'damaged']) {
-      expect(await expectFailure('snapshot', 'status', path(file))).toContain(file);
-      expect(await expectFailure('snapshot', 'restore', path(file), '--data', path('never'))).toMatch(
+      expect(await expectFailure('snapshot', 'status', pathTo(file))).toContain(file);
+      expect(await expectFailure('snapshot', 'restore', pathTo(file), '--data', pathTo('never'))).toMatch(
         /Use another (backup|snapshot)/,
       );
     }
-    await mkdir(path('full'));
-    await writeFile(path('full/mine'), 'something');
-    const answer = await expectFailure('snapshot', 'restore', path('backup'), '--data', path('full'));
-    expect(answer).toContain('is not empty');
-    expect(await readdir(path('full'))).toEqual(['mine']);
+    await mkdir(pathTo('full'));
+    await writeFile(pathTo('full/mine'), 'something');
+    const stderr = await expectFailure('snapshot', 'restore', pathTo('backup'), '--data', pathTo('full'));
+    expect(stderr).toContain('is not empty');
+    expect(await readdir(pathTo('full'))).toEqual(['mine']);
     expect(await readdir(directory)).not.toContain('never');
   });
 
   it('keeps an existing directory, but no files in it, if the disk is full', async ({ skip }) => {
     const unshareFlags = ['--user', '--map-root-user', '--mount', 'sh', '-c'];
-    const mount = `mkdir -p ${path('disk')} && mount -t tmpfs -o size=60k tmpfs ${path('disk')}`;
+    const mount = `mkdir -p ${pathTo('disk')} && mount -t tmpfs -o size=60k tmpfs ${pathTo('disk')}`;
     try {
-      await run('unshare', [...unshareFlags, mount]);
+      await execFileAsync('unshare', [...unshareFlags, mount]);
     } catch {
       return skip('This system lets nobody mount a file system in a name space of their own');
     }
-    const restore = `"$0" "$1" snapshot restore ${path('backup')} --data ${path('disk')} 2>&1; ls -A ${path('disk')}`;
-    const { stdout } = await run('unshare', [...unshareFlags, `${mount} && ${restore}`, process.execPath, COMMAND], {
+    const restore = `"$0" "$1" snapshot restore ${pathTo('backup')} --data ${pathTo('disk')} 2>&1; ls -A ${pathTo('disk')}`;
+    const { stdout } = await execFileAsync('unshare', [...unshareFlags, `${mount} && ${restore}`, process.execPath, COMMAND], {
       env: environment(),
     });
     expect(stdout).toMatch(/Nothing was restored: .*Free some space, then start the member\.\n$/);

@@ -29,9 +29,9 @@ export class ByzantineSteps {
       do: async () => {
         await this.#start();
         await this.#clients.writeUntilAcknowledged(this.cluster.members.slice(0, 1), TIMEOUT_MS);
-        return this.#corrupt(await this.#primary());
+        return this.#corrupt(await this.#findPrimary());
       },
-      expects: (liedMs) => this.#expectLinearizable(liedMs),
+      expects: (corruptedMs) => this.#expectLinearizable(corruptedMs),
     },
     {
       description: 'two of four lie, which is one too many',
@@ -40,12 +40,12 @@ export class ByzantineSteps {
     },
   ];
   readonly #clients = new Clients(this.cluster.members, '');
-  #running: readonly Member[] = [];
+  #runningMembers: readonly Member[] = [];
   /** The Byzantine members. The first one was the primary when it was corrupted. */
   #byzantine: readonly ClusterMember[] = [];
 
   async close(): Promise<void> {
-    await Promise.all(this.#running.map((member) => member.close({ handOver: false })));
+    await Promise.all(this.#runningMembers.map((member) => member.close({ handOver: false })));
   }
 
   async #start(): Promise<void> {
@@ -57,7 +57,7 @@ export class ByzantineSteps {
       members.map(({ name }, i) => [name, pairs[i]?.publicKey.export({ format: 'pem', type: 'spki' }) as string]),
     );
     const addresses = members.map(({ pid: _pid, ...address }) => address);
-    this.#running = await Promise.all(
+    this.#runningMembers = await Promise.all(
       members.map(({ name }, i) => {
         const privateKey = pairs[i]?.privateKey.export({ format: 'pem', type: 'pkcs8' }) as string;
         const signing = { privateKey, publicKeys };
@@ -67,8 +67,8 @@ export class ByzantineSteps {
     this.cluster.members.push(...members.map((entry) => new ExternalMember(entry, clientUrl({}, entry), null)));
   }
 
-  async #expectLinearizable(liedMs: number): Promise<string> {
-    const honest = this.#honest();
+  async #expectLinearizable(corruptedMs: number): Promise<string> {
+    const honest = this.#listHonest();
     await Promise.all(
       honest.map(async (writer, i) => {
         for (let count = 0; count < WRITES; count++) {
@@ -77,23 +77,23 @@ export class ByzantineSteps {
         }
       }),
     );
-    const next = await this.#primary();
-    const took = formatMs(performance.now() - liedMs);
+    const newPrimary = await this.#findPrimary();
+    const duration = formatMs(performance.now() - corruptedMs);
     const { history } = this.#clients;
     const { result, violation } = checkLinearizable(history);
     if (result !== 'valid') throw new Error(violation?.sentence ?? 'the checker gave up');
     const { length } = history.filter(({ type }) => type === 'ok');
-    return `${formatNames(this.#byzantine)}, the primary, tells half of the others something else; then ${next.name} leads, and after ${took} ${formatNames(honest)} have done ${length} writes and reads, which are linearizable`;
+    return `${formatNames(this.#byzantine)}, the primary, tells half of the others something else; then ${newPrimary.name} leads, and after ${duration} ${formatNames(honest)} have done ${length} writes and reads, which are linearizable`;
   }
 
   /**
-   * Corrupts the primary and a member of the other half. An equivocating member sends one message to members with even
-   * IDs, and another to the rest.
+   * Corrupts the primary and one member whose ID has the opposite parity. An equivocating member sends one message to
+   * members with even IDs, and a conflicting one to the rest.
    */
   async #corruptTwo(): Promise<ClusterFault[]> {
-    const primary = await this.#primary();
-    const companion = this.cluster.members.find((other) => !isSameHalf(other, primary));
-    return this.#corrupt(primary, companion as ClusterMember);
+    const primary = await this.#findPrimary();
+    const accomplice = this.cluster.members.find((second) => !isSameHalf(second, primary));
+    return this.#corrupt(primary, accomplice as ClusterMember);
   }
 
   /** Retries until the clients' history violates linearizability, and returns the checker's explanation. */
@@ -103,10 +103,10 @@ export class ByzantineSteps {
       for (const fault of await this.#corruptTwo()) await this.cluster.apply(fault);
       const [primary] = this.#byzantine as [ClusterMember];
       const [writer, reader] = [true, false].map((isSame) =>
-        this.#honest().find((member) => isSameHalf(member, primary) === isSame),
+        this.#listHonest().find((member) => isSameHalf(member, primary) === isSame),
       ) as [ClusterMember, ClusterMember];
       const written = await this.#clients.write(writer, TIMEOUT_MS);
-      if (written !== null) await this.#clients.at(reader, (client, at) => client.read(at, written.key, TIMEOUT_MS));
+      if (written !== null) await this.#clients.at(reader, (client, connection) => client.read(connection, written.key, TIMEOUT_MS));
       const { violation } = checkLinearizable(this.#clients.history);
       if (violation === undefined) return null;
       return `${formatNames(this.#byzantine)} lie, and the answers are no longer linearizable. The checker: "${violation.sentence}"`;
@@ -122,7 +122,7 @@ export class ByzantineSteps {
     return isNew ? [{ type: 'lie', members: byzantine.map(({ id }) => id) }] : [];
   }
 
-  #honest(): ClusterMember[] {
+  #listHonest(): ClusterMember[] {
     return this.cluster.members.filter((member) => !this.#byzantine.includes(member));
   }
 
@@ -130,9 +130,9 @@ export class ByzantineSteps {
    * Returns the primary according to an honest member. A member that has started a view change alone knows no primary
    * until the others follow.
    */
-  #primary(): Promise<ClusterMember> {
+  #findPrimary(): Promise<ClusterMember> {
     const findPrimary = async (): Promise<ClusterMember | null> => {
-      const statuses = await Promise.all(this.#honest().map(({ url }) => fetchStatus(url)));
+      const statuses = await Promise.all(this.#listHonest().map(({ url }) => fetchStatus(url)));
       const leader = statuses.find((status) => status !== null && knowsLeader(status))?.leader;
       return this.cluster.members.find(({ name }) => name === leader) ?? null;
     };
@@ -140,8 +140,8 @@ export class ByzantineSteps {
   }
 }
 
-function isSameHalf(one: ClusterMember, other: ClusterMember): boolean {
-  return one.id % 2 === other.id % 2;
+function isSameHalf(first: ClusterMember, second: ClusterMember): boolean {
+  return first.id % 2 === second.id % 2;
 }
 
 function formatNames(members: readonly ClusterMember[]): string {

@@ -5,26 +5,26 @@ import { RegisterSteps, type Side } from './register-steps.ts';
 
 const network = new LocalNetwork();
 const members = [1, 2, 3].map((id) => ({ name: `m${id}`, id, clientPort: 0 }));
-let running: Member[] = [];
+let runningMembers: Member[] = [];
 let urls: string[] = [];
 
 beforeAll(async () => {
-  running = await Promise.all(members.map(({ name }) => startMember({ name, members, network })));
-  urls = running.map(({ clientUrl }) => clientUrl ?? '');
+  runningMembers = await Promise.all(members.map(({ name }) => startMember({ name, members, network })));
+  urls = runningMembers.map(({ clientUrl }) => clientUrl ?? '');
 });
 
 afterAll(async () => {
-  await Promise.all(running.map((member) => member.close({ handOver: false })));
+  await Promise.all(runningMembers.map((member) => member.close({ handOver: false })));
 });
 
-const side = (index: number, size: number): Side => ({ name: `m${index + 1}`, url: urls[index] ?? '', size });
+const createSide = (index: number, size: number): Side => ({ name: `m${index + 1}`, url: urls[index] ?? '', size });
 
 test('shows each level on both sides of a partition, and the same value on all members after it', async () => {
   const registerSteps = new RegisterSteps('tour/register');
   await registerSteps.begin(urls[0] ?? '');
   network.cut('m1');
-  const [heads = '', ...rows] = (await registerSteps.duringPartition(side(0, 1), side(1, 2))).split('\n');
-  expect(heads).toMatch(/m1, on the side of 1 of 3 +m2, on the side of 2 of 3/);
+  const [headerLine = '', ...rows] = (await registerSteps.duringPartition(createSide(0, 1), createSide(1, 2))).split('\n');
+  expect(headerLine).toMatch(/m1, on the side of 1 of 3 +m2, on the side of 2 of 3/);
   for (const level of ['weak', 'eventual', 'causal']) {
     expect(rows.find((row) => row.startsWith(level))).toMatch(
       /written in \d+ ms by 1, and read +written in \d+ ms by 2, and/,
@@ -39,5 +39,5 @@ test('shows each level on both sides of a partition, and the same value on all m
 
 test('fails if a strong write succeeds without a majority', async () => {
   const registerSteps = new RegisterSteps('tour/uncut');
-  await expect(registerSteps.duringPartition(side(0, 1), side(1, 2))).rejects.toThrow(/without a majority|was written/);
+  await expect(registerSteps.duringPartition(createSide(0, 1), createSide(1, 2))).rejects.toThrow(/without a majority|was written/);
 });

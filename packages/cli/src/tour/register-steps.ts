@@ -56,58 +56,59 @@ export class RegisterSteps {
    * level.
    */
   async duringPartition(smaller: Side, larger: Side): Promise<string> {
-    const sides = await Promise.all([this.#onSide(smaller, false), this.#onSide(larger, true)]);
+    const sides = await Promise.all([this.#testSide(smaller, false), this.#testSide(larger, true)]);
     const total = smaller.size + larger.size;
-    const heads = [
+    const headers = [
       'write at',
       ...[smaller, larger].map(({ name, size }) => `${name}, on the side of ${size} of ${total}`),
     ];
-    const rows = LEVELS.map((requested, i) => [formatLevel(requested), ...sides.map((cells) => cells[i] ?? '')]);
-    return formatTable(heads, rows);
+    const rows = LEVELS.map((requestedLevel, i) => [formatLevel(requestedLevel), ...sides.map((cells) => cells[i] ?? '')]);
+    return formatTable(headers, rows);
   }
 
   /** Waits until all members return the same value at level eventual, and strong reads agree. */
   afterPartition(urls: readonly string[], healedMs: number): Promise<string> {
     let values: (string | null)[] = [];
-    const agreement = async (): Promise<string | null> => {
+    const checkAgreement = async (): Promise<string | null> => {
       values = await Promise.all(urls.map((url) => this.#read(url, 'eventual')));
-      const took = Math.round(performance.now() - healedMs);
+      const duration = Math.round(performance.now() - healedMs);
       const [first = null] = values;
       if (first === null || values.some((value) => value !== first)) return null;
-      const strong = await Promise.all(urls.map((url) => this.#read(url, 'strong')));
-      if (strong.some((value) => value !== first)) return null;
-      return `after ${took} ms all ${urls.length} hold "${first}", the later of the two sides' writes, and strong reads agree`;
+      const strongValues = await Promise.all(urls.map((url) => this.#read(url, 'strong')));
+      if (strongValues.some((value) => value !== first)) return null;
+      return `after ${duration} ms all ${urls.length} hold "${first}", the later of the two sides' writes, and strong reads agree`;
     };
-    return expectEventually(agreement, () => `the members differ: ${values.join(', ')}`);
+    return expectEventually(checkAgreement, () => `the members differ: ${values.join(', ')}`);
   }
 
-  async #onSide(side: Side, hasMajority: boolean): Promise<string[]> {
+  async #testSide(side: Side, hasMajority: boolean): Promise<string[]> {
     const cells: string[] = [];
-    for (const requested of LEVELS) cells.push(await this.#atLevel(side, hasMajority, requested));
+    for (const requestedLevel of LEVELS) cells.push(await this.#testLevel(side, hasMajority, requestedLevel));
     return cells;
   }
 
-  async #atLevel({ name, url }: Side, hasMajority: boolean, requested: Level): Promise<string> {
-    const value = `${formatLevel(requested)} at ${name}`;
-    const beganMs = performance.now();
+  async #testLevel({ name, url }: Side, hasMajority: boolean, requestedLevel: Level): Promise<string> {
+    const value = `${formatLevel(requestedLevel)} at ${name}`;
+    const startMs = performance.now();
     const timeoutMs = hasMajority ? TIMEOUT_MS : MINORITY_TIMEOUT_MS;
-    const expected = hasMajority || requested.level !== 'strong' ? requested.level : (requested.degradeTo ?? null);
-    let reply = await this.#request(url, 'write', { ...requested, value }, timeoutMs);
-    // Retries because a degraded request has only half of the time limit, which a busy machine may exceed.
+    const expected = hasMajority || requestedLevel.level !== 'strong' ? requestedLevel.level : (requestedLevel.degradeTo ?? null);
+    let reply = await this.#request(url, 'write', { ...requestedLevel, value }, timeoutMs);
+    // Retries, because a request that falls back to a weaker level gets only half of the time limit, which a busy
+    // machine may exceed.
     for (let attempt = 1; attempt < ATTEMPTS && reply.type === 'refused' && expected !== null; attempt++) {
-      reply = await this.#request(url, 'write', { ...requested, value }, timeoutMs);
+      reply = await this.#request(url, 'write', { ...requestedLevel, value }, timeoutMs);
     }
-    const took = `${Math.round(performance.now() - beganMs)} ms`;
+    const duration = `${Math.round(performance.now() - startMs)} ms`;
     if (reply.type === 'refused') {
       const { code, outcome } = reply.refusal;
       if (expected !== null || outcome !== 'notApplied') throw new Error(`${value}: ${code}, ${outcome}`);
-      return `${code} after ${took}: it did nothing`;
+      return `${code} after ${duration}: it did nothing`;
     }
     const { level, reached } = reply.answer;
     if (level !== expected) throw new Error(`${value}: served at ${level} without a majority`);
-    const found = await this.#read(url, level);
-    if (found !== value) throw new Error(`${name} read ${found} at ${level} after "${value}" was written`);
-    return `${level === requested.level ? 'written' : `written at ${level}`} in ${took} by ${reached.join(', ')}, and read`;
+    const actual = await this.#read(url, level);
+    if (actual !== value) throw new Error(`${name} read ${actual} at ${level} after "${value}" was written`);
+    return `${level === requestedLevel.level ? 'written' : `written at ${level}`} in ${duration} by ${reached.join(', ')}, and read`;
   }
 
   async #read(url: string, level: string): Promise<string | null> {
@@ -124,11 +125,11 @@ export class RegisterSteps {
   ): Promise<Reply<RegisterAnswer>> {
     const token = this.#sessions.get(url) ?? '';
     const reply = await memberClientFor(url).askRegisters(operation, { key: this.#key, token, ...request }, timeoutMs);
-    if (reply.type === 'answered') this.#remember(url, reply.answer);
+    if (reply.type === 'answered') this.#saveSessionToken(url, reply.answer);
     return reply;
   }
 
-  #remember(url: string, { token }: RegisterAnswer): void {
+  #saveSessionToken(url: string, { token }: RegisterAnswer): void {
     if (token !== undefined) this.#sessions.set(url, token);
   }
 }

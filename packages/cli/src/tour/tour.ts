@@ -1,6 +1,6 @@
 /**
- * The tour: a script that injects faults into the members of `polder up` step by step, and then checks the clients'
- * history.
+ * `polder tour`: a guided demonstration that injects faults into the members of `polder up` step by step, and then
+ * checks the clients' history.
  */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -22,7 +22,7 @@ import { RegisterSteps, type Side } from './register-steps.ts';
 const MINORITY_TIMEOUT_MS = 3_000;
 const CONTENTS_TIMEOUT_MS = 6_000;
 /** Time without faults between the steps, so that the history also has quiet periods. */
-const CALM_MS = 4_000;
+const PAUSE_BETWEEN_STEPS_MS = 4_000;
 
 type Members = readonly [ClusterMember, ...ClusterMember[]];
 
@@ -34,11 +34,11 @@ export class Tour {
   readonly #prefix = `tour/${this.#runId}/`;
   readonly #clients: Clients;
   readonly #registers = new RegisterSteps(`${this.#prefix}register`);
-  #killed: ClusterMember | null = null;
+  #killedMember: ClusterMember | null = null;
   /** The two sides of the partition, or null before it exists. The leader is the first member of the minority. */
   #sides: { readonly minority: Members; readonly majority: Members } | null = null;
-  #registersAgree = Promise.resolve('');
-  #steps = 0;
+  #registerConvergence = Promise.resolve('');
+  #stepCount = 0;
   #failedSteps = 0;
 
   constructor(local: LocalCluster, terminal: Terminal) {
@@ -61,20 +61,20 @@ export class Tour {
     const startedMs = performance.now();
     // An interrupted tour may have left faults behind.
     await this.#cluster.repair();
-    await this.#play(this.#cluster, this.#script);
+    await this.#runSteps(this.#cluster, this.#script);
     const byzantine = new ByzantineSteps();
-    await this.#play(byzantine.cluster, byzantine.steps);
+    await this.#runSteps(byzantine.cluster, byzantine.steps);
     await byzantine.close();
     // A busy machine needs longer to complete enough operations.
     await pollUntil(() => hasEnoughSuccesses(this.#clients.history));
     await this.#clients.pause();
-    await this.#play(this.#cluster, [
+    await this.#runSteps(this.#cluster, [
       { description: 'every acknowledged write is there', expects: () => this.#expectNoLostWrites() },
     ]);
-    const passed = this.#verdict();
+    const passed = this.#checkAndReport();
     const seconds = ((performance.now() - startedMs) / 1000).toFixed(0);
-    const word = passed ? this.#terminal.style('green', 'PASSED') : this.#terminal.style('red', 'FAILED');
-    this.#terminal.progress(`tour ${word} in ${seconds} s: it killed processes, which does not test power loss`);
+    const outcome = passed ? this.#terminal.style('green', 'PASSED') : this.#terminal.style('red', 'FAILED');
+    this.#terminal.progress(`tour ${outcome} in ${seconds} s: it killed processes, which does not test power loss`);
     return passed;
   }
 
@@ -83,13 +83,13 @@ export class Tour {
     { description: 'write a key at every member, read it at the others', expects: () => this.#expectWritesVisible() },
     {
       description: 'kill -9 the leader (process death)',
-      afterMs: CALM_MS,
+      afterMs: PAUSE_BETWEEN_STEPS_MS,
       do: () => this.#killLeader(),
       expects: (killedMs) => this.#expectFailover(killedMs),
     },
     {
       description: 'start it again on the same data',
-      afterMs: CALM_MS,
+      afterMs: PAUSE_BETWEEN_STEPS_MS,
       do: () => [{ type: 'restart', member: this.#victim.id }],
       expects: () => this.#cluster.waitForLeader().then(() => `${this.#victim.name} is back and follows`),
     },
@@ -101,17 +101,17 @@ export class Tour {
     { description: 'write one register at each level on both sides', expects: () => this.#expectLevelGuarantees() },
     {
       description: 'heal the network: the members become equal',
-      afterMs: CALM_MS / 2,
+      afterMs: PAUSE_BETWEEN_STEPS_MS / 2,
       do: () => [{ type: 'heal' }],
       expects: (healedMs) => this.#expectConvergence(healedMs),
     },
     {
       description: 'the register is one again',
-      expects: () => this.#registersAgree.finally(() => this.#clients.start()),
+      expects: () => this.#registerConvergence.finally(() => this.#clients.start()),
     },
     {
       description: 'kill -9 every member (process death), start all',
-      afterMs: CALM_MS,
+      afterMs: PAUSE_BETWEEN_STEPS_MS,
       do: () => this.#killAllAndStart(),
       expects: async (startedMs) => {
         const { by } = await this.#clients.writeUntilAcknowledged(this.#cluster.members);
@@ -120,10 +120,10 @@ export class Tour {
     },
   ];
 
-  async #play(cluster: Cluster, steps: readonly Step<ClusterFault>[]): Promise<void> {
+  async #runSteps(cluster: Cluster, steps: readonly Step<ClusterFault>[]): Promise<void> {
     const apply = async (fault: ClusterFault): Promise<void> => {
-      const obstacle = await cluster.apply(fault);
-      if (obstacle !== null) throw new Error(obstacle);
+      const skipReason = await cluster.apply(fault);
+      if (skipReason !== null) throw new Error(skipReason);
     };
     await runScript(steps, { apply, onStep: (description, outcome) => this.#printStep(description, outcome) });
   }
@@ -131,14 +131,14 @@ export class Tour {
   /** Prints the sentence of a step, with its table below it, if any. */
   #printStep(description: string, { isOk, text, tookMs }: Outcome): void {
     if (!isOk) this.#failedSteps++;
-    const mark = isOk ? this.#terminal.style('green', 'ok  ') : this.#terminal.style('red', 'FAIL');
-    const took = this.#terminal.style('dim', `(${formatMs(tookMs)})`);
+    const label = isOk ? this.#terminal.style('green', 'ok  ') : this.#terminal.style('red', 'FAIL');
+    const duration = this.#terminal.style('dim', `(${formatMs(tookMs)})`);
     const [sentence = '', ...table] = text.split('\n');
-    this.#terminal.progress(`${mark} ${++this.#steps}. ${description}: ${sentence} ${took}`);
+    this.#terminal.progress(`${label} ${++this.#stepCount}. ${description}: ${sentence} ${duration}`);
     for (const row of table) this.#terminal.progress(`        ${row}`);
   }
 
-  #verdict(): boolean {
+  #checkAndReport(): boolean {
     const { history } = this.#clients;
     const path = join(this.#local.directory, `tour-${this.#runId}.jsonl`);
     writeFileSync(path, formatHistory([...history]));
@@ -163,20 +163,20 @@ export class Tour {
     for (const [index, member] of members.entries()) {
       const reader = members[(index + 1) % members.length] as ClusterMember;
       const { key, value } = await this.#clients.writeUntilAcknowledged([member]);
-      const found = await this.#clients.untilRead(reader, key);
-      if (found !== value) throw new Error(`${reader.name} read ${found} after ${value} was acknowledged`);
+      const actual = await this.#clients.untilRead(reader, key);
+      if (actual !== value) throw new Error(`${reader.name} read ${actual} after ${value} was acknowledged`);
     }
     return `${members.length} writes acknowledged, each read back elsewhere`;
   }
 
   async #killLeader(): Promise<ClusterFault[]> {
-    this.#killed = (await this.#cluster.waitForLeader()).leader;
-    return [{ type: 'crash', member: this.#killed.id, power: false }];
+    this.#killedMember = (await this.#cluster.waitForLeader()).leader;
+    return [{ type: 'crash', member: this.#killedMember.id, power: false }];
   }
 
   get #victim(): ClusterMember {
-    if (this.#killed === null) throw new Error('no member was killed');
-    return this.#killed;
+    if (this.#killedMember === null) throw new Error('no member was killed');
+    return this.#killedMember;
   }
 
   async #expectFailover(killedMs: number): Promise<string> {
@@ -223,16 +223,16 @@ export class Tour {
   /** Waits until all members have the same commit index, revision, and keys of this tour. */
   async #expectConvergence(healedMs: number): Promise<string> {
     const { members } = this.#cluster;
-    this.#registersAgree = this.#registers.afterPartition(
+    this.#registerConvergence = this.#registers.afterPartition(
       members.map(({ url }) => url),
       healedMs,
     );
     // Suppresses an unhandled rejection. The next step awaits this promise and reports a failure.
-    this.#registersAgree.catch(() => undefined);
+    this.#registerConvergence.catch(() => undefined);
     await this.#clients.pause();
-    const missing = await this.#cluster.waitForConvergence(LIMIT_MS);
-    if (missing !== null) throw new Error(`not equal after ${LIMIT_MS / 1000} s: ${missing}`);
-    const sameState = async (): Promise<string | false> => {
+    const problem = await this.#cluster.waitForConvergence(LIMIT_MS);
+    if (problem !== null) throw new Error(`not equal after ${LIMIT_MS / 1000} s: ${problem}`);
+    const describeCommonState = async (): Promise<string | false> => {
       const [first, ...statuses] = await this.#cluster.statuses();
       if (!first || statuses.some((each) => each?.commit !== first.commit || each.revision !== first.revision))
         return false;
@@ -240,7 +240,7 @@ export class Tour {
       if (contents.some((each) => each.join('\n') !== keys.join('\n'))) return false;
       return `commit ${first.commit}, revision ${first.revision} and the same ${keys.length} keys`;
     };
-    const state = await expectEventually(sameState, () => 'the members differ in their revisions or keys');
+    const state = await expectEventually(describeCommonState, () => 'the members differ in their revisions or keys');
     return `after ${formatElapsed(healedMs)} all have ${state}`;
   }
 
@@ -274,6 +274,6 @@ function toSide(members: Members): Side {
   return { name: members[0].name, url: members[0].url, size: members.length };
 }
 
-function formatElapsed(momentMs: number): string {
-  return formatMs(performance.now() - momentMs);
+function formatElapsed(sinceMs: number): string {
+  return formatMs(performance.now() - sinceMs);
 }

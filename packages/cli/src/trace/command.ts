@@ -4,7 +4,7 @@ import type { ExitCode } from '../exit-code.ts';
 import type { Terminal } from '../terminal.ts';
 import { type DiagramOptions, traceDiagram } from './diagram.ts';
 import { type QueryOptions, type Relation, traceChain, traceRelation } from './queries.ts';
-import { traceSummary } from './summary.ts';
+import { summarizeTraces } from './summary.ts';
 import { JOIN_ADVICE, type TraceOptions } from './trace-file.ts';
 
 const MAX_LISTED = 50_000;
@@ -13,11 +13,11 @@ export function addTrace(program: Command, terminal: Terminal, setExit: (code: E
   const trace = program
     .command('trace')
     .description('find causes and effects in event logs with vector clocks (ShiViz format)');
-  const summary = fileCommand(trace, 'summary <file>')
+  const summary = addFileCommand(trace, 'summary <file>')
     .description('count processes, messages and races, and check the clocks')
     .option('--json', 'print JSON')
     .action((path: string, options: TraceOptions & { json?: boolean }) => {
-      const { text, exitCode } = traceSummary(path, options, options.json === true);
+      const { text, exitCode } = summarizeTraces(path, options, options.json === true);
       terminal.data(text);
       setExit(exitCode);
     });
@@ -28,32 +28,32 @@ export function addTrace(program: Command, terminal: Terminal, setExit: (code: E
     concurrent: 'list the events that are neither a cause nor an effect of an event',
   };
   for (const relation of ['past', 'future', 'concurrent'] as const) {
-    fileCommand(trace, `${relation} <file> <event>`)
+    addFileCommand(trace, `${relation} <file> <event>`)
       .description(descriptions[relation])
-      .option('--limit <n>', 'list at most n events; 0 prints only their number', limitParser(0), 50)
+      .option('--limit <n>', 'list at most n events; 0 prints only their number', createLimitParser(0), 50)
       .option('--json', 'print JSON')
       .action((path: string, event: string, options: QueryOptions) => {
         terminal.data(traceRelation(path, event, relation, options));
       });
   }
-  const chain = fileCommand(trace, 'chain <file> <from> <to>')
+  const chain = addFileCommand(trace, 'chain <file> <from> <to>')
     .description('print the shortest chain of events from one event to another')
     .option('--json', 'print JSON')
     .action((path: string, from: string, to: string, options: TraceOptions & { json?: boolean }) => {
       terminal.data(traceChain(path, from, to, options));
     });
   withExitCodes(chain, { 1: 'there is no chain' });
-  fileCommand(trace, 'diagram <file>')
+  addFileCommand(trace, 'diagram <file>')
     .description('draw a space-time diagram: an SVG file beside <file>, or text if the output is a pipe')
     .option('--text', 'print text, also in a terminal')
     .option('--output <path>', 'write SVG to this file')
-    .option('--limit <n>', 'draw at most n events', limitParser(1), 500)
+    .option('--limit <n>', 'draw at most n events', createLimitParser(1), 500)
     .action((path: string, options: DiagramOptions) => {
       traceDiagram(path, options, terminal, process.stdout.isTTY === true);
     });
 }
 
-function fileCommand(parent: Command, nameAndArguments: string): Command {
+function addFileCommand(parent: Command, nameAndArguments: string): Command {
   const command = parent
     .command(nameAndArguments)
     .showHelpAfterError(`To read several logs, give their directory, or ${JOIN_ADVICE}`)
@@ -69,7 +69,7 @@ function fileCommand(parent: Command, nameAndArguments: string): Command {
   return withExitCodes(command, { 0: 'done', 1: 'failed', 2: 'unreadable file, or wrong usage' });
 }
 
-function limitParser(minimum: number): (text: string) => number {
+function createLimitParser(minimum: number): (text: string) => number {
   return (text) => {
     const value = /^\d{1,7}$/.test(text) ? Number(text) : Number.NaN;
     if (value >= minimum && value <= MAX_LISTED) return value;

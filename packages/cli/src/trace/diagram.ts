@@ -10,9 +10,9 @@ export interface DiagramOptions extends TraceOptions {
 }
 
 /** Writes SVG to `--output` if given. Otherwise prints text if `--text` is set or stdout is piped, and else writes `<path>.svg`. */
-export function traceDiagram(path: string, options: DiagramOptions, terminal: Terminal, toTerminal: boolean): void {
+export function traceDiagram(path: string, options: DiagramOptions, terminal: Terminal, isTty: boolean): void {
   const log = readLog(path, options);
-  if (options.output === undefined && (options.text === true || !toTerminal)) {
+  if (options.output === undefined && (options.text === true || !isTty)) {
     terminal.data(spaceTimeText(log, options.limit));
     return;
   }

@@ -22,7 +22,7 @@ export function traceRelation(path: string, name: string, relation: Relation, op
   const log = readLog(path, options);
   const event = findEvent(log, name);
   const ranges = findRelatedRanges(log, event, relation);
-  const listed = take(ranges, options.limit);
+  const listedEvents = takeEvents(ranges, options.limit);
   if (options.json === true) {
     const { count } = ranges;
     return JSON.stringify({
@@ -30,7 +30,7 @@ export function traceRelation(path: string, name: string, relation: Relation, op
       relation,
       count,
       ranges: ranges.ranges,
-      events: listed.map((id) => log.event(id)),
+      events: listedEvents.map((id) => log.event(id)),
     });
   }
   const phrases = {
@@ -38,8 +38,8 @@ export function traceRelation(path: string, name: string, relation: Relation, op
     future: `happened after ${name}`,
     concurrent: `are concurrent with ${name}`,
   };
-  const lines = [`${ranges.count} of ${log.size} events ${phrases[relation]}`, ...eventLines(log, listed)];
-  if (listed.length < ranges.count) lines.push(`… and ${ranges.count - listed.length} more; see --limit`);
+  const lines = [`${ranges.count} of ${log.size} events ${phrases[relation]}`, ...formatEvents(log, listedEvents)];
+  if (listedEvents.length < ranges.count) lines.push(`… and ${ranges.count - listedEvents.length} more; see --limit`);
   return lines.join('\n');
 }
 
@@ -53,7 +53,7 @@ export function traceChain(path: string, from: string, to: string, options: Trac
     throw new CommandError(ExitCode.failure, `${from} cannot have influenced ${to}: ${order}.`);
   }
   if (options.json === true) return JSON.stringify(chain.map((id) => log.event(id)));
-  return eventLines(log, chain).join('\n');
+  return formatEvents(log, chain).join('\n');
 }
 
 function findRelatedRanges(log: EventLog, event: EventId, relation: Relation): EventRanges {
@@ -67,17 +67,17 @@ function findRelatedRanges(log: EventLog, event: EventId, relation: Relation): E
   }
 }
 
-function take(ranges: EventRanges, limit: number): EventId[] {
-  const taken: EventId[] = [];
-  if (limit === 0) return taken;
+function takeEvents(ranges: EventRanges, limit: number): EventId[] {
+  const events: EventId[] = [];
+  if (limit === 0) return events;
   for (const event of ranges.events()) {
-    taken.push(event);
-    if (taken.length === limit) break;
+    events.push(event);
+    if (events.length === limit) break;
   }
-  return taken;
+  return events;
 }
 
-function eventLines(log: EventLog, events: readonly EventId[]): string[] {
+function formatEvents(log: EventLog, events: readonly EventId[]): string[] {
   if (events.length === 0) return [];
   const rows = events.map((id) => {
     const event = log.event(id);

@@ -1,21 +1,21 @@
 import { countRaces, directCauses, type EventLog, eventName, findRaces, type Trace } from '@polder/core/clocks';
 import { ExitCode } from '../exit-code.ts';
 import { formatTable } from '../terminal.ts';
-import { problemText, readTraces, type TraceOptions } from './trace-file.ts';
+import { formatClockProblem, readTraces, type TraceOptions } from './trace-file.ts';
 
 const SHOWN_RACES = 3;
 
 /** Summarizes every trace of the file. The exit code is 1 if any clock is malformed. */
-export function traceSummary(path: string, options: TraceOptions, json: boolean): { text: string; exitCode: ExitCode } {
+export function summarizeTraces(path: string, options: TraceOptions, json: boolean): { text: string; exitCode: ExitCode } {
   const traces = readTraces(path, options);
-  const malformed = traces.some(({ result }) => result.type === 'malformed');
+  const isMalformed = traces.some(({ result }) => result.type === 'malformed');
   const text = json
-    ? JSON.stringify(traces.map(traceJson))
-    : traces.map((trace, i) => traceText(path, trace, i + 1)).join('\n\n');
-  return { text, exitCode: malformed ? ExitCode.failure : ExitCode.ok };
+    ? JSON.stringify(traces.map(toJson))
+    : traces.map((trace, i) => formatTrace(path, trace, i + 1)).join('\n\n');
+  return { text, exitCode: isMalformed ? ExitCode.failure : ExitCode.ok };
 }
 
-function traceJson({ label, result, skipped }: Trace): unknown {
+function toJson({ label, result, skipped }: Trace): unknown {
   if (result.type === 'malformed') {
     const { line, process, text, reason, found, expected } = result.problem;
     return { label, valid: false, problem: { line, process, text, reason, found, expected }, skipped };
@@ -33,22 +33,22 @@ function traceJson({ label, result, skipped }: Trace): unknown {
   };
 }
 
-function traceText(path: string, { label, result, skipped }: Trace, number: number): string {
+function formatTrace(path: string, { label, result, skipped }: Trace, number: number): string {
   const lines = [label === '' ? `trace ${number}` : `trace ${number}: ${label}`];
   if (skipped.count > 0)
     lines.push(`ignored ${skipped.count} lines that belong to no event, the first is line ${skipped.firstLine}`);
-  if (result.type === 'malformed') return [...lines, problemText(path, result.problem)].join('\n');
+  if (result.type === 'malformed') return [...lines, formatClockProblem(path, result.problem)].join('\n');
   const { log } = result;
   const rows = log.processes.map((process) => [process, String(log.eventCount(process))]);
   lines.push(
     `${log.size} events of ${log.processes.length} processes, ${countMessages(log)} messages with new information; all clocks are valid`,
     formatTable(['PROCESS', 'EVENTS'], rows),
-    ...raceLines(log),
+    ...formatRaces(log),
   );
   return lines.join('\n');
 }
 
-function raceLines(log: EventLog): string[] {
+function formatRaces(log: EventLog): string[] {
   const counts = countRaces(log);
   if (counts.length === 0) return log.keys.length === 0 ? [] : [`no races on ${log.keys.length} keys`];
   const total = counts.reduce((sum, { count }) => sum + count, 0);

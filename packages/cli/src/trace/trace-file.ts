@@ -43,7 +43,7 @@ export function readTraces(path: string, options: TraceOptions): Trace[] {
   }
 }
 
-/** Reads a file, or joins the event logs of a directory. Line numbers then count through all logs. */
+/** Reads a file, or joins the event logs of a directory. In that case, line numbers refer to the joined text. */
 function readLogText(path: string): string {
   if (path === STANDARD_INPUT || !statSync(path).isDirectory()) return readTextFile(path);
   const names = readdirSync(path).sort();
@@ -62,14 +62,14 @@ function readLogText(path: string): string {
 export function readLog(path: string, options: TraceOptions): EventLog {
   const traces = readTraces(path, options);
   const { result } = selectTrace(path, traces, options.trace);
-  if (result.type === 'malformed') throw new CommandError(ExitCode.failure, problemText(path, result.problem));
+  if (result.type === 'malformed') throw new CommandError(ExitCode.failure, formatClockProblem(path, result.problem));
   return result.log;
 }
 
-function selectTrace(path: string, traces: readonly Trace[], wanted: string | undefined): Trace {
-  if (wanted === undefined && traces.length === 1) return traces[0] as Trace;
-  const found = traces.find(({ label }) => label === wanted) ?? traces[Number(wanted) - 1];
-  if (wanted !== undefined && found !== undefined) return found;
+function selectTrace(path: string, traces: readonly Trace[], selector: string | undefined): Trace {
+  if (selector === undefined && traces.length === 1) return traces[0] as Trace;
+  const match = traces.find(({ label }) => label === selector) ?? traces[Number(selector) - 1];
+  if (selector !== undefined && match !== undefined) return match;
   const names = traces.map(({ label }, i) => (label === '' ? String(i + 1) : JSON.stringify(label))).join(', ');
   throw new CommandError(ExitCode.unknown, `${path} has ${traces.length} traces. Choose one with --trace: ${names}`);
 }
@@ -88,11 +88,11 @@ export function findEvent(log: EventLog, name: string): EventId {
   throw new CommandError(ExitCode.unknown, `Event ${name} does not exist: ${hint}.`);
 }
 
-export function problemText(path: string, problem: ClockProblem): string {
-  const { line, process, reason, found, expected, absent } = problem;
+export function formatClockProblem(path: string, problem: ClockProblem): string {
+  const { line, process, reason, found: match, expected, absent } = problem;
   const advice =
     absent === null
       ? `  should be     ${expected}`
       : `If each process has a log of its own, give the directory of the logs, or ${JOIN_ADVICE}`;
-  return [`${path}:${line}: ${process}: ${reason}`, `  it says       ${found}`, advice].join('\n');
+  return [`${path}:${line}: ${process}: ${reason}`, `  it says       ${match}`, advice].join('\n');
 }

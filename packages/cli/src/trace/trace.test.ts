@@ -40,23 +40,23 @@ function buildShopEvents(): LoggedEvent[] {
   const [orders, stock, payments] = ['orders', 'stock', 'payments'].map(
     (process) => new EventRecorder({ process, sink: (event) => events.push(event) }),
   ) as [EventRecorder, EventRecorder, EventRecorder];
-  const asks = orders.send('asks both');
-  stock.receive(asks.clock, 'hears');
-  payments.receive(asks.clock, 'hears');
+  const request = orders.send('asks both');
+  stock.receive(request.clock, 'hears');
+  payments.receive(request.clock, 'hears');
   stock.local('reserves', { key: 'order 17' });
   payments.local('charges', { key: 'order 17' });
   orders.receive(stock.send('answers').clock, 'is glad');
   return events;
 }
 
-function file(content: string, name = 'shop.log'): string {
+function writeLog(content: string, name = 'shop.log'): string {
   const path = join(directory, name);
   writeFileSync(path, content);
   return path;
 }
 
 test('summary counts events, messages and races, and checks all clocks', async () => {
-  const path = file(writeShiViz([{ label: 'first run', events: buildShopEvents() }]));
+  const path = writeLog(writeShiViz([{ label: 'first run', events: buildShopEvents() }]));
   const { code, out } = await run('summary', path);
   expect(code).toBe(0);
   expect(out.split('\n')).toEqual([
@@ -75,7 +75,7 @@ test('summary counts events, messages and races, and checks all clocks', async (
 });
 
 test('summary reports the file, line and expected value of the first malformed clock, and exits with 1 (C4)', async () => {
-  const path = file(
+  const path = writeLog(
     writeShiViz([{ label: '', events: buildShopEvents() }], 'default').replace('{"orders":1,"stock":2}', '{"orders":1}'),
   );
   const { code, out } = await run('summary', path);
@@ -92,7 +92,7 @@ test('summary reports the file, line and expected value of the first malformed c
 });
 
 test('past, future and concurrent list events with their lines (S11)', async () => {
-  const path = file(writeShiViz([{ label: '', events: buildShopEvents() }]));
+  const path = writeLog(writeShiViz([{ label: '', events: buildShopEvents() }]));
   expect((await run('past', path, 'orders:2')).out.split('\n')).toEqual([
     '4 of 7 events happened before orders:2',
     'EVENT     KIND     WHERE    TEXT',
@@ -115,18 +115,18 @@ test('past, future and concurrent list events with their lines (S11)', async () 
 });
 
 test('chain prints the shortest chain, or exits with 1 and explains why there is none', async () => {
-  const path = file(writeShiViz([{ label: '', events: buildShopEvents() }]));
+  const path = writeLog(writeShiViz([{ label: '', events: buildShopEvents() }]));
   const { code, out } = await run('chain', path, 'orders:1', 'stock:2');
   expect(code).toBe(0);
   expect(out.split('\n').map((line) => line.split(' ')[0])).toEqual(['EVENT', 'orders:1', 'stock:1', 'stock:2', '']);
-  const none = await run('chain', path, 'payments:2', 'orders:2');
-  expect(none.code).toBe(1);
-  expect(none.progress).toContain('payments:2 cannot have influenced orders:2: the two are concurrent');
+  const noChain = await run('chain', path, 'payments:2', 'orders:2');
+  expect(noChain.code).toBe(1);
+  expect(noChain.progress).toContain('payments:2 cannot have influenced orders:2: the two are concurrent');
   expect((await run('chain', path, 'orders:2', 'orders:1')).progress).toContain('it happened after orders:1');
 });
 
 test('diagram prints text to a pipe or with --text, and writes SVG from a terminal or with --output', async () => {
-  const path = file(writeShiViz([{ label: '', events: buildShopEvents() }]));
+  const path = writeLog(writeShiViz([{ label: '', events: buildShopEvents() }]));
   const said = createRecorder();
   traceDiagram(path, { limit: 10 }, said.terminal, false);
   expect(said.out).toContain('orders  stock  payments\n●       │      │         orders:1  send  asks both\n');
@@ -139,29 +139,29 @@ test('diagram prints text to a pipe or with --text, and writes SVG from a termin
 });
 
 test('--trace chooses one of several traces by label or number', async () => {
-  const path = file(
+  const path = writeLog(
     writeShiViz([
       { label: 'one', events: buildShopEvents() },
       { label: 'two', events: buildShopEvents().slice(0, 1) },
     ]),
   );
-  const undecided = await run('past', path, 'orders:1');
-  expect(undecided.code).toBe(2);
-  expect(undecided.progress).toContain('2 traces. Choose one with --trace: "one", "two"');
+  const ambiguous = await run('past', path, 'orders:1');
+  expect(ambiguous.code).toBe(2);
+  expect(ambiguous.progress).toContain('2 traces. Choose one with --trace: "one", "two"');
   expect((await run('future', path, 'orders:1', '--trace', 'one', '--limit', '0')).out).toContain('6 of 7');
   expect((await run('future', path, 'orders:1', '--trace', '2', '--limit', '0')).out).toContain('0 of 1');
   expect((await run('past', path, 'orders:1', '--trace', 'three')).code).toBe(2);
 });
 
 test('wrong usage exits with 2 and explains what to do', async () => {
-  const path = file(writeShiViz([{ label: '', events: buildShopEvents() }]));
+  const path = writeLog(writeShiViz([{ label: '', events: buildShopEvents() }]));
   for (const [args, said] of [
     [['past', path, 'orders:9'], 'Event orders:9 does not exist: orders has events 1 to 2'],
     [['past', path, 'nobody'], 'use PROCESS:NUMBER with one of the processes orders, stock, payments'],
     [['past', path, 'orders:1', '--limit', 'all'], 'integer from 0'],
     [['summary', '/nowhere/x.log'], 'Cannot read /nowhere/x.log: no such file or directory\n'],
     [['summary', path, '--parser', '('], 'has no group (?<host>'],
-    [['summary', file('not\na log', 'other.log')], 'has no event that'],
+    [['summary', writeLog('not\na log', 'other.log')], 'has no event that'],
     [['summary'], "missing required argument 'file'"],
   ] as const) {
     const { code, out, progress } = await run(...args);
@@ -178,10 +178,10 @@ test('joins the event logs of a directory, without events whose causes are missi
   const recorders = [...files].map(
     ([name, events]) => new EventRecorder({ process: name, sink: (e) => events.push(e) }),
   );
-  const [one, two] = recorders as [EventRecorder, EventRecorder];
-  two.receive(one.send('first').clock, 'first');
-  two.receive(one.send('second').clock, 'second');
-  one.receive(two.send('third').clock, 'third');
+  const [firstRecorder, secondRecorder] = recorders as [EventRecorder, EventRecorder];
+  secondRecorder.receive(firstRecorder.send('first').clock, 'first');
+  secondRecorder.receive(firstRecorder.send('second').clock, 'second');
+  firstRecorder.receive(secondRecorder.send('third').clock, 'third');
   const write = (): void => {
     for (const [name, events] of files)
       writeFileSync(join(directory, `${name}.shiviz`), writeShiViz([{ label: '', events }]));
@@ -209,8 +209,8 @@ test('joins the event logs of a directory, without events whose causes are missi
 });
 
 test('reads GoVector’s per-process logs from their directory, and gives advice if only one is passed', async () => {
-  const a = file('a {"a":1}\nInitialization Complete\na {"a":2}\nasks\na {"a":3, "b":2}\nhears\n', 'a-Log.txt');
-  file('b {"b":1}\nInitialization Complete\nb {"a":2, "b":2}\nanswers', 'b-Log.txt');
+  const a = writeLog('a {"a":1}\nInitialization Complete\na {"a":2}\nasks\na {"a":3, "b":2}\nhears\n', 'a-Log.txt');
+  writeLog('b {"b":1}\nInitialization Complete\nb {"a":2, "b":2}\nanswers', 'b-Log.txt');
   expect(await run('summary', directory)).toMatchObject({ code: 0, out: expect.stringContaining('5 events of 2') });
 
   const { code, out } = await run('summary', a);

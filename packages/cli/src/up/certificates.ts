@@ -19,9 +19,9 @@ export async function makeCertificates(directory: string): Promise<LocalCertific
     writeAtomically(path, content);
     return path;
   };
-  const kind = { keyType: 'ec', algorithm: 'sha256' } as const;
+  const keyOptions = { keyType: 'ec', algorithm: 'sha256' } as const;
   const authority = await generate([{ name: 'commonName', value: 'polder up' }], {
-    ...kind,
+    ...keyOptions,
     extensions: [
       { name: 'basicConstraints', cA: true, critical: true },
       { name: 'keyUsage', keyCertSign: true, critical: true },
@@ -35,8 +35,8 @@ export async function makeCertificates(directory: string): Promise<LocalCertific
       { type: 7, ip: '127.0.0.1' },
     ] as const;
     const extensions = [{ name: 'subjectAltName' as const, altNames: [...altNames] }];
-    const made = await generate([{ name: 'commonName', value: name }], { ...kind, ca, extensions });
-    return { cert: write(`${name}.crt`, made.cert), key: write(`${name}.key`, made.private) };
+    const certificate = await generate([{ name: 'commonName', value: name }], { ...keyOptions, ca, extensions });
+    return { cert: write(`${name}.crt`, certificate.cert), key: write(`${name}.key`, certificate.private) };
   };
   const [member, client] = [await issue('member'), await issue('client')];
   const cacert = write('ca.crt', authority.cert);

@@ -11,25 +11,25 @@ const TRIES_PER_PORT = 100;
 
 /** Finds free loopback ports. Holds all of them before it releases any, so that no port is found twice. */
 export async function findFreePorts(count: number): Promise<number[]> {
-  const held = new Map<number, Server>();
-  for (let left = count * TRIES_PER_PORT; held.size < count; left--) {
-    if (left === 0)
+  const servers = new Map<number, Server>();
+  for (let attemptsLeft = count * TRIES_PER_PORT; servers.size < count; attemptsLeft--) {
+    if (attemptsLeft === 0)
       throw new CommandError(ExitCode.failure, 'No free ports on 127.0.0.1. Choose some with --base-port.');
     const port = LOWEST_PORT + Math.floor(Math.random() * (HIGHEST_PORT - LOWEST_PORT));
-    if (held.has(port)) continue;
-    const server = await hold(port).catch(() => null);
-    if (server !== null) held.set(port, server);
+    if (servers.has(port)) continue;
+    const server = await bindPort(port).catch(() => null);
+    if (server !== null) servers.set(port, server);
   }
-  await Promise.all([...held.values()].map(release));
-  return [...held.keys()];
+  await Promise.all([...servers.values()].map(closeServer));
+  return [...servers.keys()];
 }
 
 /** Whether nothing listens on these ports. On macOS a bind to loopback succeeds beside a wildcard listener, so this also connects. */
 export async function areFree(ports: readonly number[]): Promise<boolean> {
   for (const port of ports) {
-    const server = await hold(port).catch(() => null);
+    const server = await bindPort(port).catch(() => null);
     if (server === null) return false;
-    await release(server);
+    await closeServer(server);
     if (await isListening('127.0.0.1', port)) return false;
   }
   return true;
@@ -37,7 +37,7 @@ export async function areFree(ports: readonly number[]): Promise<boolean> {
 
 /** Uses a port as a mutex between processes. Returns the function that unlocks it, or null if it is taken. */
 export async function lockPort(port: number): Promise<(() => void) | null> {
-  const server = await hold(port).catch(() => null);
+  const server = await bindPort(port).catch(() => null);
   if (server === null) return null;
   server.on('connection', (socket) => socket.destroy()).unref();
   return () => void server.close();
@@ -50,7 +50,7 @@ export async function checkFree(
 ): Promise<void> {
   for (const port of ports) {
     try {
-      await release(await hold(port));
+      await closeServer(await bindPort(port));
     } catch (cause) {
       throw new CommandError(ExitCode.failure, explain(port, messageOf(cause)), { cause });
     }
@@ -68,7 +68,7 @@ export function isListening(host: string, port: number): Promise<boolean> {
   });
 }
 
-function hold(port: number): Promise<Server> {
+function bindPort(port: number): Promise<Server> {
   return new Promise((resolve, reject) => {
     const server = createServer();
     server.once('error', reject);
@@ -76,6 +76,6 @@ function hold(port: number): Promise<Server> {
   });
 }
 
-function release(server: Server): Promise<void> {
+function closeServer(server: Server): Promise<void> {
   return new Promise((resolve) => server.close(() => resolve()));
 }

@@ -39,23 +39,26 @@ export function writeFounderConfig(
   member: MemberEntry,
   settings: Settings,
 ): () => void {
-  const previous = relocatePaths(read(directory, member.name), directory);
+  const previous = relocatePaths(readConfig(directory, member.name), directory);
   const dataDirectory = join(directory, member.name);
-  const fresh = { name: member.name, cluster, members: members.map(toAddresses), dataDirectory };
-  const config = { ...(previous ?? fresh), ...startFields(settings, member.name, previous) };
+  const defaultConfig = { name: member.name, cluster, members: members.map(toAddresses), dataDirectory };
+  const config = { ...(previous ?? defaultConfig), ...buildStartFields(settings, member.name, previous) };
   // If the only initial member lost its directory after the cluster had grown, it would bootstrap a second cluster.
   const isListedAlone = 'members' in config && Array.isArray(config.members) && config.members.length === 1;
-  write(
+  writeConfig(
     directory,
     member.name,
-    isListedAlone && config.autoReplace === true ? { ...config, members: fresh.members } : config,
+    isListedAlone && config.autoReplace === true ? { ...config, members: defaultConfig.members } : config,
   );
   return () => {
-    if (previous !== null) write(directory, member.name, previous);
+    if (previous !== null) writeConfig(directory, member.name, previous);
   };
 }
 
-/** Writes the file of a member that joins. Its directory has the ID in its name, as names may be used again. */
+/**
+ * Writes the configuration file of a member that joins. The name of its data directory includes its ID, because member
+ * names may be reused.
+ */
 export function writeJoinerConfig(
   directory: string,
   { cluster, members }: Pick<ClusterFile, 'cluster' | 'members'>,
@@ -64,36 +67,36 @@ export function writeJoinerConfig(
 ): void {
   const { name, id } = member;
   const dataDirectory = join(directory, `${name}-${id}`);
-  const all = [...members.filter((other) => other.id !== id), member].map(toAddresses);
+  const allAddresses = [...members.filter((other) => other.id !== id), member].map(toAddresses);
   // The first start chose the protocol. PBFT needs no entry here, because a PBFT cluster rejects new members.
-  const founder: Partial<Settings> = read(directory, members[0]?.name ?? name) ?? {};
+  const firstMemberConfig: Partial<Settings> = readConfig(directory, members[0]?.name ?? name) ?? {};
   const { consensus: _, ...others } = settings;
-  const consensus = CRASH_TOLERANT_PROTOCOLS.find((name) => name === founder.consensus);
+  const consensus = CRASH_TOLERANT_PROTOCOLS.find((name) => name === firstMemberConfig.consensus);
   const protocol = consensus === undefined ? {} : { consensus };
-  const file = { name, cluster, join: true, members: all, dataDirectory };
-  write(directory, name, {
+  const file = { name, cluster, join: true, members: allAddresses, dataDirectory };
+  writeConfig(directory, name, {
     ...file,
-    ...startFields({ ...others, ...protocol, ...(founder.autoReplace === true ? { autoReplace: true } : {}) }, name),
+    ...buildStartFields({ ...others, ...protocol, ...(firstMemberConfig.autoReplace === true ? { autoReplace: true } : {}) }, name),
   });
 }
 
 /**
- * Returns the fields that a start overwrites. The protocol, `autoReplace` and the buckets persist if not given; the
- * event log does not.
+ * Returns the fields that each start overwrites. The protocol, `autoReplace` and the register buckets (key prefixes
+ * with their own consistency rules) persist if not given; the event log setting does not.
  */
-function startFields(
+function buildStartFields(
   { breakable, logLevel, consensus, eventLog: directory, certificates, signing, ...settings }: Settings,
   name: string,
   previous: { readonly registers?: RegistersSettings } | null = null,
 ) {
   const eventLog = directory === undefined ? undefined : join(directory, `${name}${EVENT_LOG_EXTENSION}`);
   const { strongPrefix = [], siblingsPrefix = [] } = settings;
-  const given = [
+  const newBuckets = [
     ...strongPrefix.map((prefix) => ({ prefix, admits: 'strong' })),
     ...siblingsPrefix.map((prefix) => ({ prefix, admits: 'siblings' })),
   ];
-  const kept = (previous?.registers?.buckets ?? []).filter(
-    (old) => !given.some(({ prefix, admits }) => admits === old.admits || prefix === old.prefix),
+  const keptBuckets = (previous?.registers?.buckets ?? []).filter(
+    (bucket) => !newBuckets.some(({ prefix, admits }) => admits === bucket.admits || prefix === bucket.prefix),
   );
   const protocol = consensus === undefined ? {} : { consensus };
   const tls = Object.fromEntries(TLS_FIELDS.map((field) => [field, certificates?.member[field]]));
@@ -105,28 +108,29 @@ function startFields(
     ...protocol,
     ...(settings.autoReplace === undefined ? {} : { autoReplace: settings.autoReplace }),
     ...signing?.fieldsOf(name),
-    ...(given.length === 0 ? {} : { registers: { ...previous?.registers, buckets: [...kept, ...given] } }),
+    ...(newBuckets.length === 0 ? {} : { registers: { ...previous?.registers, buckets: [...keptBuckets, ...newBuckets] } }),
   };
 }
 
 /**
- * The file's paths are absolute. If the cluster's directory was moved or copied, they must follow it, or the member would start
- * empty or write to the original. A member whose data is not beside its file was placed elsewhere on purpose, and stays there.
+ * Paths in a configuration file are absolute, so they must be updated if the cluster's directory was moved or copied.
+ * Otherwise the member would start empty or write to the original. If a member's data is not next to its configuration
+ * file, it was placed elsewhere on purpose, and the paths stay unchanged.
  */
 function relocatePaths(config: { readonly dataDirectory?: string } | null, directory: string): object | null {
   const data = config?.dataDirectory;
   if (data === undefined || !isAbsolute(data) || !existsSync(join(directory, basename(data)))) return config;
-  const from = dirname(data) + sep;
-  const follow = (_: string, value: unknown): unknown =>
-    typeof value === 'string' && value.startsWith(from) ? join(directory, value.slice(from.length)) : value;
-  return JSON.parse(JSON.stringify(config), follow) as object;
+  const oldPrefix = dirname(data) + sep;
+  const relocate = (_: string, value: unknown): unknown =>
+    typeof value === 'string' && value.startsWith(oldPrefix) ? join(directory, value.slice(oldPrefix.length)) : value;
+  return JSON.parse(JSON.stringify(config), relocate) as object;
 }
 
 function toAddresses({ pid: _pid, ...addresses }: MemberEntry): object {
   return addresses;
 }
 
-function read(directory: string, name: string): object | null {
+function readConfig(directory: string, name: string): object | null {
   try {
     return JSON.parse(readTextFile(configPath(directory, name))) as object;
   } catch {
@@ -134,6 +138,6 @@ function read(directory: string, name: string): object | null {
   }
 }
 
-function write(directory: string, name: string, config: object): void {
+function writeConfig(directory: string, name: string, config: object): void {
   writeAtomically(configPath(directory, name), `${JSON.stringify(config, null, 2)}\n`);
 }

@@ -22,7 +22,7 @@ export function memberEnvironment(environment: NodeJS.ProcessEnv): NodeJS.Proces
 }
 
 /** A program to run instead of `polder serve`. It exchanges IPC messages with this process. */
-export interface OtherProgram {
+export interface CustomProgram {
   readonly path: string;
   readonly arguments: readonly string[];
   readonly onMessage: (message: unknown) => void;
@@ -32,11 +32,11 @@ export class MemberProcess {
   readonly name: string;
   readonly logPath: string;
   readonly #configPath: string;
-  readonly #other: OtherProgram | null;
+  readonly #customProgram: CustomProgram | null;
   readonly #onExit: (member: MemberProcess, code: number | null) => void;
   #child: ChildProcess | null = null;
-  #paused = false;
-  /** Size of the log at the start, to show only messages of this start. */
+  #isPaused = false;
+  /** Size of the log when the process was last started, so that only newer messages are shown. */
   #logStartBytes = 0;
 
   constructor(
@@ -44,13 +44,13 @@ export class MemberProcess {
     configPath: string,
     logPath: string,
     onExit: (member: MemberProcess, code: number | null) => void,
-    other: OtherProgram | null = null,
+    customProgram: CustomProgram | null = null,
   ) {
     this.name = name;
     this.logPath = logPath;
     this.#configPath = configPath;
     this.#onExit = onExit;
-    this.#other = other;
+    this.#customProgram = customProgram;
   }
 
   get pid(): number | null {
@@ -58,7 +58,7 @@ export class MemberProcess {
   }
 
   get paused(): boolean {
-    return this.#paused;
+    return this.#isPaused;
   }
 
   /** Starts the member. It stops when its standard input ends, so it never outlives `polder up`. */
@@ -66,25 +66,25 @@ export class MemberProcess {
     if (this.#child !== null) throw new CommandError(ExitCode.failure, `${this.name} is already running.`);
     const log = openSync(this.logPath, 'a', 0o600);
     this.#logStartBytes = fstatSync(log).size;
-    const other = this.#other;
+    const customProgram = this.#customProgram;
     const command =
-      other === null
+      customProgram === null
         ? [PROGRAM, 'serve', '--config', this.#configPath, '--stop-with-stdin']
-        : [other.path, this.#configPath, ...other.arguments];
+        : [customProgram.path, this.#configPath, ...customProgram.arguments];
     const child = spawn(process.execPath, command, {
-      stdio: ['pipe', log, log, ...(other === null ? [] : (['ipc'] as const))],
+      stdio: ['pipe', log, log, ...(customProgram === null ? [] : (['ipc'] as const))],
       env: memberEnvironment(process.env),
     });
     closeSync(log);
-    if (other !== null) child.on('message', other.onMessage);
+    if (customProgram !== null) child.on('message', customProgram.onMessage);
     child.stdin?.on('error', () => undefined);
-    child.once('error', () => this.#ended(child, null));
-    child.once('exit', (code) => this.#ended(child, code));
+    child.once('error', () => this.#onChildExit(child, null));
+    child.once('exit', (code) => this.#onChildExit(child, code));
     this.#child = child;
-    this.#paused = false;
+    this.#isPaused = false;
   }
 
-  /** Sends an IPC message to an `OtherProgram`. A paused process reads it when it resumes. */
+  /** Sends an IPC message to a `CustomProgram`. A paused process reads it when it resumes. */
   send(message: object): void {
     // Errors are ignored, because the process may have exited in the meantime.
     if (this.#child?.connected === true) this.#child.send(message, () => undefined);
@@ -92,40 +92,40 @@ export class MemberProcess {
 
   /** Sends SIGKILL, so the member cannot write anything more. */
   async kill(): Promise<void> {
-    const child = this.#running();
-    const ended = waitForExit(child);
+    const child = this.#requireChild();
+    const exit = waitForExit(child);
     child.kill('SIGKILL');
-    await ended;
+    await exit;
   }
 
   pause(): void {
-    if (this.#paused) throw new CommandError(ExitCode.failure, `${this.name} is already paused.`);
+    if (this.#isPaused) throw new CommandError(ExitCode.failure, `${this.name} is already paused.`);
     if (!('SIGSTOP' in constants.signals)) {
       throw new CommandError(
         ExitCode.failure,
         `This system cannot pause processes. To kill ${this.name}, run: ${polderCommand()} fail ${shellWord(this.name)}`,
       );
     }
-    this.#running().kill('SIGSTOP');
-    this.#paused = true;
+    this.#requireChild().kill('SIGSTOP');
+    this.#isPaused = true;
   }
 
   resume(): void {
-    if (!this.#paused) throw new CommandError(ExitCode.failure, `${this.name} is not paused.`);
-    this.#running().kill('SIGCONT');
-    this.#paused = false;
+    if (!this.#isPaused) throw new CommandError(ExitCode.failure, `${this.name} is not paused.`);
+    this.#requireChild().kill('SIGCONT');
+    this.#isPaused = false;
   }
 
   /** Ends the member's standard input, which works on all systems, and sends SIGKILL if the member takes too long. */
   async stop(): Promise<void> {
     const child = this.#child;
     if (child === null) return;
-    const ended = waitForExit(child);
+    const exit = waitForExit(child);
     child.stdin?.end();
     // A paused process notices the end of its input only after SIGCONT.
-    if (this.#paused) child.kill('SIGCONT');
+    if (this.#isPaused) child.kill('SIGCONT');
     const timer = setTimeout(() => child.kill('SIGKILL'), STOP_TIMEOUT_MS);
-    await ended;
+    await exit;
     clearTimeout(timer);
   }
 
@@ -138,7 +138,7 @@ export class MemberProcess {
     }
   }
 
-  #running(): ChildProcess {
+  #requireChild(): ChildProcess {
     if (this.#child === null)
       throw new CommandError(
         ExitCode.failure,
@@ -147,10 +147,10 @@ export class MemberProcess {
     return this.#child;
   }
 
-  #ended(child: ChildProcess, code: number | null): void {
+  #onChildExit(child: ChildProcess, code: number | null): void {
     if (this.#child !== child) return;
     this.#child = null;
-    this.#paused = false;
+    this.#isPaused = false;
     this.#onExit(this, code);
   }
 }

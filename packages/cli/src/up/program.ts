@@ -43,11 +43,11 @@ export function addUp(program: Command, terminal: Terminal, setExit: (code: Exit
   withExitCodes(command, { 0: 'stopped as requested; with --exit: the tour passed', 1: 'failed', 2: 'wrong usage' });
 }
 
-/** Fills in the flags that `polder serve` also takes from variables. */
+/** Fills in the options that `polder serve` also reads from environment variables. */
 function withEnvironment(options: UpCommand, environment: NodeJS.ProcessEnv): UpCommand {
-  const variable = (name: string): string | undefined => (environment[name] === '' ? undefined : environment[name]);
-  const data = options.data ?? variable('POLDER_DATA');
-  const autoReplace = readSetting('autoReplace', options.autoReplace ?? variable('POLDER_AUTO_REPLACE'));
+  const readVariable = (name: string): string | undefined => (environment[name] === '' ? undefined : environment[name]);
+  const data = options.data ?? readVariable('POLDER_DATA');
+  const autoReplace = readSetting('autoReplace', options.autoReplace ?? readVariable('POLDER_AUTO_REPLACE'));
   return {
     ...options,
     ...(data === undefined ? {} : { data }),

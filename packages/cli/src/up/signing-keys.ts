@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { writeAtomically } from '../cluster/cluster-file.ts';
 
 export interface SigningKeyFiles {
-  /** Fields for the file of a member. */
+  /** Returns the fields to add to a member's configuration file. */
   readonly fieldsOf: (member: string) => { readonly signingKeyFile: string; readonly publicKeysFile: string };
 }
 

@@ -58,33 +58,33 @@ export interface UpOptions {
   readonly tls?: boolean;
 }
 
-/** What `polder up` creates besides the members' files. */
-interface Created {
+/** The certificates and signing keys that `polder up` creates for the members. */
+interface Credentials {
   readonly certificates: LocalCertificates | null;
-  /** null if the protocol needs no signatures, or if the members' files name them already. */
+  /** Null if the protocol needs no signatures, or if the members' configuration files already name their keys. */
   readonly signing: SigningKeyFiles | null;
 }
 
-interface RunMember {
+interface RunningMember {
   readonly entry: MemberEntry;
   readonly process: MemberProcess;
 }
 
 export class Supervisor {
   readonly directory: string;
-  readonly #cluster: string;
-  readonly #options: UpOptions & Created;
+  readonly #clusterName: string;
+  readonly #options: UpOptions & Credentials;
   readonly #control: ControlServer;
   readonly #token = randomBytes(24).toString('base64url');
   readonly #restoreConfigs: readonly (() => void)[];
-  #members: readonly RunMember[];
+  #members: readonly RunningMember[];
   #controlUrl = '';
-  #stopping = false;
+  #isStopping = false;
 
-  private constructor(directory: string, plan: Plan, options: UpOptions, created: Created) {
+  private constructor(directory: string, plan: Plan, options: UpOptions, credentials: Credentials) {
     this.directory = directory;
-    this.#cluster = plan.cluster;
-    this.#options = { ...options, ...created };
+    this.#clusterName = plan.cluster;
+    this.#options = { ...options, ...credentials };
     this.#control = new ControlServer(this.#token, (request, member) => this.#onControl(request, member));
     this.#restoreConfigs = plan.members.map((entry) => writeFounderConfig(directory, plan, entry, this.#options));
     this.#members = plan.members.map((entry) => ({ entry, process: this.#newProcess(entry.name) }));
@@ -118,9 +118,9 @@ export class Supervisor {
     const { certificates } = this.#options;
     return {
       version: CLUSTER_FILE_VERSION,
-      cluster: this.#cluster,
+      cluster: this.#clusterName,
       breakable: this.#options.breakable,
-      pid: this.#stopping ? 0 : process.pid,
+      pid: this.#isStopping ? 0 : process.pid,
       control: { url: this.#controlUrl, token: this.#token },
       members: this.#members.map(({ entry, process: member }) => ({ ...entry, pid: member.pid })),
       ...(certificates === null ? {} : { tls: certificates.client }),
@@ -134,15 +134,15 @@ export class Supervisor {
   async ready(): Promise<void> {
     const deadline = performance.now() + READY_TIMEOUT_MS;
     for (;;) {
-      const dead = this.#members.find(({ process: member }) => member.pid === null)?.process;
-      if (dead !== undefined) {
-        const lines = formatLogTail(dead.logTail());
-        const text = `Member ${dead.name} failed to start. Last lines of its log (${dead.logPath}):\n${lines}`;
+      const exitedMember = this.#members.find(({ process: member }) => member.pid === null)?.process;
+      if (exitedMember !== undefined) {
+        const lines = formatLogTail(exitedMember.logTail());
+        const text = `Member ${exitedMember.name} failed to start. Last lines of its log (${exitedMember.logPath}):\n${lines}`;
         const command = `${polderCommand()} up --data ${shellWord(this.directory)} --auto-replace`;
-        const mayHelp = this.#options.autoReplace !== true && this.#members.length > 2;
-        throw this.#rejectSettings(mayHelp ? `${text}\nIf its data is damaged or lost, run: ${command}` : text);
+        const canAutoReplaceHelp = this.#options.autoReplace !== true && this.#members.length > 2;
+        throw this.#rejectSettings(canAutoReplaceHelp ? `${text}\nIf its data is damaged or lost, run: ${command}` : text);
       }
-      if ((await this.#isReady()) && (await this.#haveNewBuckets())) return;
+      if ((await this.#isReady()) && (await this.#areBucketsOpen())) return;
       if (performance.now() > deadline) {
         const text = `No leader was elected within ${READY_TIMEOUT_MS / 1000} s, so the cluster cannot serve requests. Check the logs in ${this.directory}.`;
         throw new CommandError(ExitCode.failure, text);
@@ -163,18 +163,18 @@ export class Supervisor {
   }
 
   /**
-   * Whether the registers have opened with the newly configured buckets. If existing data conflicts with the buckets,
-   * only the registers fail, not the member.
+   * Whether the register stores have opened with the newly configured buckets (key prefixes with their own consistency
+   * rules). If existing data conflicts with the buckets, only the register store fails, not the member.
    */
-  async #haveNewBuckets(): Promise<boolean> {
+  async #areBucketsOpen(): Promise<boolean> {
     if (this.#options.siblingsPrefix === undefined && this.#options.strongPrefix === undefined) return true;
     const { collectRegisters } = await import('../registers/status.ts');
     const { file } = this;
     const rows = await collectRegisters(file.members.map((entry) => ({ ...entry, url: clientUrl(file, entry) })));
     const failed = rows.find(({ status }) => status?.state === 'failed');
     if (failed === undefined) return rows.every(({ status }) => status?.state !== 'opening');
-    const why = `The registers of ${failed.name} failed to start: ${failed.status?.failure}`;
-    throw this.#rejectSettings(`${why}\nThe previous prefixes are restored. Start again without the prefix flags.`);
+    const reason = `The registers of ${failed.name} failed to start: ${failed.status?.failure}`;
+    throw this.#rejectSettings(`${reason}\nThe previous prefixes are restored. Start again without the prefix flags.`);
   }
 
   /**
@@ -187,18 +187,18 @@ export class Supervisor {
   }
 
   async #onControl(request: ControlRequest, name: string): Promise<void> {
-    if (this.#stopping) throw new CommandError(ExitCode.failure, 'The cluster is stopping.');
+    if (this.#isStopping) throw new CommandError(ExitCode.failure, 'The cluster is stopping.');
     switch (request.type) {
       case 'join':
         return this.#join(name, request.id);
       case 'forget':
-        return this.#forget(name);
+        return this.#removeMember(name);
       default:
-        return this.#act(request.type, name);
+        return this.#performAction(request.type, name);
     }
   }
 
-  async #act(action: MemberAction, name: string): Promise<void> {
+  async #performAction(action: MemberAction, name: string): Promise<void> {
     if (!this.#options.breakable) {
       throw new CommandError(ExitCode.failure, faultInjectionOffMessage(this));
     }
@@ -225,26 +225,29 @@ export class Supervisor {
   }
 
   async stop(): Promise<void> {
-    this.#stopping = true;
+    this.#isStopping = true;
     await Promise.all(this.#members.map(({ process: member }) => member.stop()));
     this.#control.close();
     this.#writeFile();
   }
 
-  /** Starts a process that waits to be added. Idempotent: a process that already has this ID keeps running. */
+  /**
+   * Starts a member process, which then waits to be added to the cluster. Idempotent: a process that already has this
+   * ID keeps running.
+   */
   async #join(name: string, id: number): Promise<void> {
-    const present = this.#members.find(({ entry }) => entry.name === name);
-    if (present !== undefined) {
-      if (present.entry.id !== id) {
-        const text = `${name} already exists with ID ${present.entry.id}. Remove it first, or choose another name.`;
+    const existing = this.#members.find(({ entry }) => entry.name === name);
+    if (existing !== undefined) {
+      if (existing.entry.id !== id) {
+        const text = `${name} already exists with ID ${existing.entry.id}. Remove it first, or choose another name.`;
         throw new CommandError(ExitCode.failure, text);
       }
-      if (present.process.pid === null) present.process.start();
+      if (existing.process.pid === null) existing.process.start();
     } else {
       const [peerPort = 0, clientPort = 0] = await findFreePorts(2);
       const entry = { name, id, peerHost: HOST, peerPort, clientHost: HOST, clientPort, pid: null };
       const others = this.#members.map((member) => member.entry);
-      writeJoinerConfig(this.directory, { cluster: this.#cluster, members: others }, entry, this.#options);
+      writeJoinerConfig(this.directory, { cluster: this.#clusterName, members: others }, entry, this.#options);
       const joiner = { entry, process: this.#newProcess(name) };
       this.#members = [...this.#members, joiner];
       joiner.process.start();
@@ -253,19 +256,19 @@ export class Supervisor {
   }
 
   /** Drops a removed member. Its data stays. */
-  async #forget(name: string): Promise<void> {
-    const found = this.#members.find(({ entry }) => entry.name === name);
-    if (found === undefined) return;
-    this.#members = this.#members.filter((member) => member !== found);
-    await found.process.stop();
+  async #removeMember(name: string): Promise<void> {
+    const removedMember = this.#members.find(({ entry }) => entry.name === name);
+    if (removedMember === undefined) return;
+    this.#members = this.#members.filter((member) => member !== removedMember);
+    await removedMember.process.stop();
     rmSync(configPath(this.directory, name), { force: true });
     this.#writeFile();
   }
 
   #onMemberExit(member: MemberProcess, code: number | null): void {
-    if (this.#stopping) return;
-    const removed = code === ExitCode.removed && this.#members.some((each) => each.process === member);
-    if (removed) void this.#forget(member.name);
+    if (this.#isStopping) return;
+    const isRemoved = code === ExitCode.removed && this.#members.some((each) => each.process === member);
+    if (isRemoved) void this.#removeMember(member.name);
     else this.#writeFile();
   }
 

@@ -13,10 +13,10 @@ import { runProgram } from '../program.ts';
 
 const COMMAND = fileURLToPath(new URL('../../bin/polder.js', import.meta.url));
 
-async function polder(...words: string[]): Promise<string> {
+async function polder(...args: string[]): Promise<string> {
   const out: string[] = [];
   const stderr: string[] = [];
-  const code = await runProgram(words, {
+  const code = await runProgram(args, {
     data: (text) => void out.push(text),
     bytes: (bytes) => void out.push(Buffer.from(bytes).toString()),
     progress: (text) => void stderr.push(text),
@@ -37,7 +37,7 @@ test('polder up starts a cluster that keeps a write when a member is killed, and
       stdio: ['pipe', 'ignore', 'pipe'],
     },
   );
-  const ended = once(cluster, 'exit');
+  const exit = once(cluster, 'exit');
   try {
     const stderr: string[] = [];
     for await (const line of createInterface({ input: cluster.stderr })) {
@@ -52,16 +52,16 @@ test('polder up starts a cluster that keeps a write when a member is killed, and
     expect(await polder('get', 'key', ...dataFlags)).toContain('value');
     const { members } = JSON.parse(await polder('status', '--json', ...dataFlags)) as { members: { state: string }[] };
     expect(members.map(({ state }) => state)).toContain('failed');
-    // With m1 down, half of this partition would separate m2 from m3, and no write could succeed.
+    // With m1 down, a partition that was applied only in part would separate m2 from m3, and no write could succeed.
     await expect(polder('partition', 'm1,m2', 'm3', ...dataFlags)).rejects.toThrow('no link was changed');
     await polder('put', 'key', 'next', ...dataFlags);
     await polder('recover', 'm1', ...dataFlags);
     await polder('partition', 'm1,m2', 'm3', ...dataFlags);
   } finally {
     cluster.kill('SIGTERM');
-    await ended;
+    await exit;
   }
-  expect(await ended).toEqual([0, null]);
+  expect(await exit).toEqual([0, null]);
 });
 
 test('polder up --auto-replace brings back members that are wiped while they run or while it is stopped', async () => {
@@ -74,48 +74,48 @@ test('polder up --auto-replace brings back members that are wiped while they run
     const voters = (members as { name: string; isLearner: boolean }[]).filter(({ isLearner }) => !isLearner);
     return (await Promise.all(voters.map(({ name }) => readIdentity(name)))).map(({ number }) => number);
   };
-  const first = startPolder(['up', '--base-port=0', '--members=3'], environment);
-  await first.printed('m1');
+  const firstRun = startPolder(['up', '--base-port=0', '--members=3'], environment);
+  await firstRun.printed('m1');
   await polder('put', 'key', 'value', '--data', data);
-  await first.stop('SIGTERM');
+  await firstRun.stop('SIGTERM');
   await rm(join(data, 'm2'), { recursive: true });
-  const second = startPolder(['up', '--auto-replace'], environment);
-  await second.printed('m1');
+  const secondRun = startPolder(['up', '--auto-replace'], environment);
+  await secondRun.printed('m1');
   await expect.poll(listVoterIds).toEqual([1, 3, 4]);
   await rm(join(data, 'm1'), { recursive: true, maxRetries: 3 });
   // If the register store has not applied the first replacement yet, the leader waits a minute for it.
   await expect.poll(listVoterIds, { timeout: 150_000 }).toEqual([3, 4, 5]);
   expect(await polder('get', 'key', '--data', data)).toContain('value');
-  await second.stop('SIGTERM');
+  await secondRun.stop('SIGTERM');
 });
 
-describe('a restart', () => {
+describe('restarting a cluster', () => {
   async function newCluster(...firstFlags: string[]) {
     const directory = temporaryDirectory();
     const dataFlags = ['--data', join(directory, 'data')];
     const up = (...flags: string[]) =>
       startPolder(['up', '--base-port=0', ...dataFlags, ...flags], { XDG_STATE_HOME: directory });
-    const first = up('--members=1', ...firstFlags);
-    await first.printed('m1');
-    return { dataFlags, up, first };
+    const firstRun = up('--members=1', ...firstFlags);
+    await firstRun.printed('m1');
+    return { dataFlags, up, first: firstRun };
   }
 
   test.each(['--consensus=paxos', '--consensus=pbft', '--siblings-prefix=carts/'])(
-    'with %s fails, and the next start without that flag still has the data',
+    'a restart with %s fails, and the next start without that flag still has the data',
     async (flag) => {
-      const { dataFlags, up, first } = await newCluster();
+      const { dataFlags, up, first: firstRun } = await newCluster();
       await polder('write', 'carts/a', 'milk', '--level=strong', ...dataFlags);
-      await first.stop('SIGTERM');
+      await firstRun.stop('SIGTERM');
       expect(await up(flag).closed).toBe(1);
       await up().printed('m1');
       expect(await polder('read', 'carts/a', ...dataFlags)).toContain('milk');
     },
   );
 
-  test('of a moved directory serves its data, and leaves the old directory alone', async () => {
-    const { dataFlags, up, first } = await newCluster();
+  test('a restart from a moved directory serves its data, and does not recreate the old directory', async () => {
+    const { dataFlags, up, first: firstRun } = await newCluster();
     await polder('put', 'key', 'value', ...dataFlags);
-    await first.stop('SIGTERM');
+    await firstRun.stop('SIGTERM');
     const [, data = ''] = dataFlags;
     await rename(data, `${data}-moved`);
     await up('--data', `${data}-moved`).printed('m1');
@@ -123,10 +123,10 @@ describe('a restart', () => {
     expect(existsSync(data)).toBe(false);
   });
 
-  test('right after SIGKILL, with a new strong prefix, keeps the prefixes of siblings', async () => {
-    const { dataFlags, up, first } = await newCluster('--siblings-prefix=carts/');
+  test('a restart with a new --strong-prefix right after SIGKILL keeps the earlier --siblings-prefix', async () => {
+    const { dataFlags, up, first: firstRun } = await newCluster('--siblings-prefix=carts/');
     await polder('write', 'carts/a', 'milk', '--siblings', ...dataFlags);
-    await first.stop('SIGKILL');
+    await firstRun.stop('SIGKILL');
     await up('--strong-prefix=locks/').printed('m1');
     expect(await polder('read', 'carts/a', '--siblings', ...dataFlags)).toContain('milk');
   });

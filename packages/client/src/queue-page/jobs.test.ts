@@ -7,39 +7,39 @@ import type { Store } from '../store/types.ts';
 import { memberWorld } from '../testing/worlds.ts';
 import { queuePage } from './index.ts';
 
-const HOUR = 3_600_000;
+const HOUR_MS = 3_600_000;
 const serve = servers();
 const test = testsOn(memberWorld);
 const allowAll = { allow: () => true };
 
 /** Adds jobs to the queue `mail`, and dead-letters them with a failure time of `agoMs` ago. */
-async function addFailedJobs(scene: Scene, ids: readonly string[], agoMs = 0): Promise<Store> {
-  const store = await openInThePast(scene, agoMs);
+async function addFailedJobs(context: Scene, ids: readonly string[], agoMs = 0): Promise<Store> {
+  const store = await openInThePast(context, agoMs);
   const queue = store.queue('mail');
   const total = (await queue.failed()).length + ids.length;
   await queue.addAll(ids.map((id) => ({ id, value: 1 })));
-  const bounce = () => Promise.reject(new Error('bounced', { cause: new Error('no such user') }));
-  await work(scene, store, bounce, async () => (await queue.failed()).length === total, { attempts: 1 });
+  const failJob = () => Promise.reject(new Error('bounced', { cause: new Error('no such user') }));
+  await work(context, store, failJob, async () => (await queue.failed()).length === total, { attempts: 1 });
   return store;
 }
 
-test('retries the failed jobs of all pages, and returns to the first page', async (scene) => {
+test('retries the failed jobs of all pages, and returns to the first page', async (context) => {
   const store = await addFailedJobs(
-    scene,
-    Array.from({ length: 120 }, (_, at) => `job ${at}`),
+    context,
+    Array.from({ length: 120 }, (_, index) => `job ${index}`),
   );
   const send = await serve(queuePage(store, allowAll));
-  const second = await send(addressIn(await send('?queue=mail&list=failed'), 'Next page'));
-  const retried = textOf(await press(send, second, 'Retry all failed jobs'));
-  expect(retried).toMatch(/120 Waiting 0 Running 0 Failed Requeued 120 failed jobs\. .* No job has failed/);
-  expect(retried).not.toContain('Retry all');
-  expect(textOf(await press(send, second, 'Retry all failed jobs'))).toContain('Nothing changed');
+  const secondPage = await send(addressIn(await send('?queue=mail&list=failed'), 'Next page'));
+  const resultText = textOf(await press(send, secondPage, 'Retry all failed jobs'));
+  expect(resultText).toMatch(/120 Waiting 0 Running 0 Failed Requeued 120 failed jobs\. .* No job has failed/);
+  expect(resultText).not.toContain('Retry all');
+  expect(textOf(await press(send, secondPage, 'Retry all failed jobs'))).toContain('Nothing changed');
 });
 
-test('shows when jobs failed, expires the old ones, and discards the rest', async (scene) => {
-  await addFailedJobs(scene, ['old'], 8.5 * 24 * HOUR);
-  await addFailedJobs(scene, ['recent'], 3.5 * HOUR);
-  const store = await addFailedJobs(scene, ['ahead'], -HOUR);
+test('shows when jobs failed, expires the old ones, and discards the rest', async (context) => {
+  await addFailedJobs(context, ['old'], 8.5 * 24 * HOUR_MS);
+  await addFailedJobs(context, ['recent'], 3.5 * HOUR_MS);
+  const store = await addFailedJobs(context, ['ahead'], -HOUR_MS);
   await store.put('queues/mail/failed/legacy', '{"value":1,"error":"no"}');
   const send = await serve(queuePage(store, allowAll));
   const page = await send('?queue=mail&list=failed');
@@ -52,21 +52,21 @@ test('shows when jobs failed, expires the old ones, and discards the rest', asyn
   expect(textOf(await press(send, page, 'Discard all failed jobs'))).toContain('0 Failed Discarded 3 failed jobs.');
 });
 
-test('discards nothing without a valid age, or for a read-only visitor', async (scene) => {
-  const store = await addFailedJobs(scene, ['a'], HOUR);
+test('discards nothing without a valid age, or for a read-only visitor', async (context) => {
+  const store = await addFailedJobs(context, ['a'], HOUR_MS);
   const send = await serve(queuePage(store, allowAll));
   for (const age of ['', '&age=', '&age=7', '&age=-1d', '&age=soon']) {
     expect((await send(`?queue=mail&do=expire${age}`, 'POST')).status).toBe(400);
   }
-  const readOnly = await serve(queuePage(store, { allow: (_, access) => access === 'look' }));
+  const sendReadOnly = await serve(queuePage(store, { allow: (_, access) => access === 'look' }));
   for (const query of ['list=failed', 'job=a'])
-    expect((await readOnly(`?queue=mail&${query}`)).body).not.toContain('"post"');
-  expect((await readOnly('?queue=mail&do=discard-all', 'POST')).status).toBe(403);
+    expect((await sendReadOnly(`?queue=mail&${query}`)).body).not.toContain('"post"');
+  expect((await sendReadOnly('?queue=mail&do=discard-all', 'POST')).status).toBe(403);
   expect(await store.queue('mail').failed()).toHaveLength(1);
 });
 
-test('finds a job by its id, and follows it through retry and cancellation', async (scene) => {
-  const store = await addFailedJobs(scene, ['a/1', 'a/2']);
+test('finds a job by its id, and follows it through retry and cancellation', async (context) => {
+  const store = await addFailedJobs(context, ['a/1', 'a/2']);
   await store.queue('mail').add(1, { id: 'later', after: '210m', key: 'ann' });
   const send = await serve(queuePage(store, allowAll));
   expect(textOf(await send('?queue=mail&job=later'))).toContain('later due in 3 h · key ann');
@@ -79,14 +79,14 @@ test('finds a job by its id, and follows it through retry and cancellation', asy
   );
 });
 
-test('shows how long a job has run, in the list and by its id', async (scene) => {
-  const store = await openInThePast(scene, 3.5 * HOUR);
+test('shows how long a job has run, in the list and by its id', async (context) => {
+  const store = await openInThePast(context, 3.5 * HOUR_MS);
   await store.queue('mail').add(1, { id: 'slow' });
   const send = await serve(queuePage(store, allowAll));
   const texts: string[] = [];
   const captureViews = async (): Promise<void> => {
     for (const query of ['list=running', 'job=slow']) texts.push(textOf(await send(`?queue=mail&${query}`)));
   };
-  await work(scene, store, captureViews, () => texts.length === 2);
+  await work(context, store, captureViews, () => texts.length === 2);
   expect(texts).toEqual(Array(2).fill(expect.stringContaining('slow running for 3 h · attempt 1')));
 });

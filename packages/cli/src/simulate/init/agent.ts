@@ -49,7 +49,7 @@ const FEATHERS_METHODS = {
 };
 // Captured early, because loggers and instrumentation may replace `stdout.write` later.
 const write = process.stdout.write.bind(process.stdout);
-const inspected = new WeakSet<object>();
+const visitedObjects = new WeakSet<object>();
 
 export function instrument({ express, koa, hono = [] }: Frameworks): void {
   watchEnvironment();
@@ -79,15 +79,15 @@ function afterCall<Self>(owner: object, name: string, listener: (self: Self, arg
 }
 
 function isFirstVisit(app: object): boolean {
-  return !inspected.has(app) && Boolean(inspected.add(app));
+  return !visitedObjects.has(app) && Boolean(visitedObjects.add(app));
 }
 
 function watchEnvironment(): void {
-  const seen = new Set<string>();
+  const reportedNames = new Set<string>();
   process.env = new Proxy(process.env, {
     get: (variables, name) => {
-      if (typeof name === 'string' && !(name in variables) && !seen.has(name)) {
-        seen.add(name);
+      if (typeof name === 'string' && !(name in variables) && !reportedNames.has(name)) {
+        reportedNames.add(name);
         report({ type: 'unset', name });
       }
       return Reflect.get(variables, name);
@@ -97,8 +97,8 @@ function watchEnvironment(): void {
 }
 
 /**
- * Reports reads of missing body fields. The explorer ends its request bodies with a tab, which distinguishes them from
- * other JSON.
+ * Reports reads of missing body fields. The request bodies that `--init` generates end with a tab, which distinguishes
+ * them from other JSON.
  */
 function watchBodies(): void {
   const trackReads = (value: unknown, path: readonly string[]): unknown => {
@@ -121,14 +121,14 @@ function watchFastify(): void {
     const { fastify } = message as { fastify: { addHook(name: string, hook: (route: FastifyRoute) => void): void } };
     fastify.addHook('onRoute', ({ method, url, schema }) => {
       // fluent-json-schema's builders are converted to schemas by `valueOf`.
-      const [body, query] = [schema?.body?.valueOf(), schema?.querystring?.valueOf()].map(plainSchema);
+      const [body, query] = [schema?.body?.valueOf(), schema?.querystring?.valueOf()].map(toJsonSchema);
       reportRoutes([method].flat().map((each) => ({ method: each, path: url, body, query })));
     });
   });
 }
 
 /** Returns undefined for anything that cannot be converted to JSON Schema. */
-function plainSchema(schema: unknown): unknown {
+function toJsonSchema(schema: unknown): unknown {
   try {
     const plain = Object(schema).toJSONSchema?.({ io: 'input', unrepresentable: 'any' }) ?? schema;
     return 'properties' in Object(plain) ? JSON.parse(JSON.stringify(plain)) : undefined;
@@ -143,15 +143,15 @@ function watchExpress({ application, Router }: Express): void {
   const mountedApps = new WeakMap<object, object>();
   const getRouter = (app: object): ExpressRouter =>
     'lazyrouter' in app ? (Reflect.get(app, '_router') ?? {}) : Reflect.get(app, 'router');
-  afterCall<ExpressRouter>('use' in Router.prototype ? Router.prototype : Router, 'use', ({ stack = [] }, [first]) => {
-    const [path] = [first].flat();
+  afterCall<ExpressRouter>('use' in Router.prototype ? Router.prototype : Router, 'use', ({ stack = [] }, [firstArgument]) => {
+    const [path] = [firstArgument].flat();
     for (const layer of stack) if (!mountPaths.has(layer)) mountPaths.set(layer, typeof path === 'string' ? path : '');
   });
   afterCall<object>(application, 'use', (app, args) => {
-    const [last, layer] = [args.at(-1), getRouter(app).stack?.at(-1)];
-    if (typeof last !== 'function' || !('handle' in last && 'set' in last) || layer === undefined) return;
-    mountedApps.set(layer, last);
-    inspected.add(last);
+    const [lastArgument, layer] = [args.at(-1), getRouter(app).stack?.at(-1)];
+    if (typeof lastArgument !== 'function' || !('handle' in lastArgument && 'set' in lastArgument) || layer === undefined) return;
+    mountedApps.set(layer, lastArgument);
+    visitedObjects.add(lastArgument);
   });
   const listRoutes = ({ stack = [] }: ExpressRouter, prefix: string): DeclaredRoute[] =>
     stack.flatMap((layer) => {
@@ -163,7 +163,7 @@ function watchExpress({ application, Router }: Express): void {
     });
   afterCall<object>(application, 'handle', (app, [request]) => {
     if (isFirstVisit(app) && isFirstVisit(Object(request)))
-      reportRoutes([...listRoutes(getRouter(app), ''), ...feathersRoutes(app)]);
+      reportRoutes([...listRoutes(getRouter(app), ''), ...listFeathersRoutes(app)]);
   });
 }
 
@@ -173,22 +173,22 @@ function watchKoa(prototype: object): void {
     const layers = app.middleware.flatMap(({ router }) => router?.stack ?? []);
     reportRoutes([
       ...layers.flatMap(({ methods, path }) => toDeclaredRoutes(methods, path, '')),
-      ...feathersRoutes(app),
+      ...listFeathersRoutes(app),
     ]);
   });
 }
 
 /** Each application has a router, but only that of the outermost one matches requests. */
 function watchHono(prototype: object): void {
-  const added = new WeakMap<object, DeclaredRoute[]>();
+  const routesByRouter = new WeakMap<object, DeclaredRoute[]>();
   afterCall<object>(prototype, 'add', (router, [method, path]) => {
-    added.set(router, [...(added.get(router) ?? []), ...toDeclaredRoutes([String(method)], path, '')]);
+    routesByRouter.set(router, [...(routesByRouter.get(router) ?? []), ...toDeclaredRoutes([String(method)], path, '')]);
   });
-  afterCall<object>(prototype, 'match', (router) => isFirstVisit(router) && reportRoutes(added.get(router) ?? []));
+  afterCall<object>(prototype, 'match', (router) => isFirstVisit(router) && reportRoutes(routesByRouter.get(router) ?? []));
 }
 
 /** Feathers extends an Express or Koa application, but does its own routing. */
-function feathersRoutes(app: object): DeclaredRoute[] {
+function listFeathersRoutes(app: object): DeclaredRoute[] {
   return Object.entries(Object(app).services ?? {}).flatMap(([path, service]) =>
     Object.entries(FEATHERS_METHODS).flatMap(([name, route]) => {
       const [method = '', suffix] = route.split(' ');

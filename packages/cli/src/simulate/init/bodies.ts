@@ -28,22 +28,23 @@ const MISSING_FIELD =
  */
 export async function learnBody(send: Send): Promise<Fields> {
   const body: Fields = {};
-  let pending: (readonly [Fields, string])[] = [];
+  let newFields: (readonly [Fields, string])[] = [];
   const fillLeaves = (): number => {
-    const leaves = pending.filter(([owner, name]) => Object.keys(Object(owner[name])).length === 0);
+    const leaves = newFields.filter(([owner, name]) => Object.keys(Object(owner[name])).length === 0);
     for (const [owner, name] of leaves) owner[name] = exampleByName(name);
     return leaves.length;
   };
   for (let round = 0; round < MAX_ROUNDS; round++) {
     const { isSuccess, status, text, missingFields } = await send(body);
-    // The fields that a successful request lacked are optional, but an empty body tests little.
-    if (isSuccess && round > 0 && pending.length === 0) break;
-    const named = status === 400 || status === 422 ? [...text.matchAll(MISSING_FIELD)] : [];
-    const missing = missingFields.length > 0 ? missingFields : named.map((match) => [match.slice(1).join('')]);
-    const added = missing.flatMap((path) => addField(body, path));
-    const filled = fillLeaves();
-    pending = added;
-    if (added.length === 0 && filled === 0) break;
+    // Once a request succeeds, the remaining fields are optional. The first round still continues, because an empty
+    // body tests little.
+    if (isSuccess && round > 0 && newFields.length === 0) break;
+    const errorMatches = status === 400 || status === 422 ? [...text.matchAll(MISSING_FIELD)] : [];
+    const missing = missingFields.length > 0 ? missingFields : errorMatches.map((match) => [match.slice(1).join('')]);
+    const addedFields = missing.flatMap((path) => addField(body, path));
+    const filledCount = fillLeaves();
+    newFields = addedFields;
+    if (addedFields.length === 0 && filledCount === 0) break;
   }
   fillLeaves();
   return body;
@@ -51,8 +52,8 @@ export async function learnBody(send: Send): Promise<Fields> {
 
 /** Tries each field with another type, and then without it. Returns the first body that succeeds, or undefined. */
 export async function repairBody(body: unknown, send: Send): Promise<unknown> {
-  const retyped = generateVariants(body, (value) => (typeof value === 'string' ? 1 : '1'));
-  for (const variant of [...retyped, ...generateVariants(body, () => undefined)].slice(0, MAX_REPAIRS)) {
+  const retypedVariants = generateVariants(body, (value) => (typeof value === 'string' ? 1 : '1'));
+  for (const variant of [...retypedVariants, ...generateVariants(body, () => undefined)].slice(0, MAX_REPAIRS)) {
     if ((await send(variant)).isSuccess) return JSON.parse(JSON.stringify(variant));
   }
   return undefined;

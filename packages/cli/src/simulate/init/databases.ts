@@ -1,5 +1,5 @@
 /** Finds the databases that package.json names, and how their tables are created. */
-import { documentedVariables, type Servers } from './environment.ts';
+import { readDocumentedVariables, type Servers } from './environment.ts';
 import { literal } from './literal.ts';
 import type { Project } from './project.ts';
 
@@ -30,7 +30,7 @@ type Migrator = Pick<Databases, 'migrations' | 'setup'>;
 
 /** Matches the down-migration markers of dbmate, goose and node-pg-migrate. */
 export const DOWN_SECTION = /^-- *(?:migrate:down|\+goose down|down migration)/im;
-const POSTGRES = [
+const POSTGRES_PACKAGES = [
   'pg',
   'postgres',
   'pg-promise',
@@ -40,8 +40,8 @@ const POSTGRES = [
   '@prisma/adapter-pg',
   '@fastify/postgres',
 ];
-const REDIS = ['redis', 'ioredis', '@redis/client', 'bull', 'bullmq', 'bee-queue', '@fastify/redis'];
-const SQLITE = [
+const REDIS_PACKAGES = ['redis', 'ioredis', '@redis/client', 'bull', 'bullmq', 'bee-queue', '@fastify/redis'];
+const SQLITE_PACKAGES = [
   'better-sqlite3',
   'sqlite3',
   'libsql',
@@ -49,34 +49,34 @@ const SQLITE = [
   '@prisma/adapter-better-sqlite3',
   '@prisma/adapter-libsql',
 ];
-const UNSUPPORTED = ['mysql', 'mysql2', 'mariadb', 'mongodb', 'mongoose', 'mssql'];
+const UNSUPPORTED_PACKAGES = ['mysql', 'mysql2', 'mariadb', 'mongodb', 'mongoose', 'mssql'];
 const MIGRATION_FOLDER = /^(.*?\b(?:migrations?|drizzle))\//i;
 const SCHEMA_FILE = /(?:^|\/)(?:\w+[-_.])?(?:schema|structure|dump|init|database|db|tables)\.sql$/i;
 const SQLITE_FILE = /^(?:file:|sqlite:(?:\/\/)?)?(.+\.(?:db|sqlite3?))$/;
 
 export function findDatabases(project: Project): Databases {
-  const variables = documentedVariables(project);
+  const variables = readDocumentedVariables(project);
   const sqliteVariable = Object.keys(variables).find((name) => SQLITE_FILE.test(variables[name] ?? ''));
-  const postgres = project.dependsOn(...POSTGRES) && sqliteVariable === undefined;
-  const sqlite = project.dependsOn(...SQLITE) || sqliteVariable !== undefined;
+  const postgres = project.dependsOn(...POSTGRES_PACKAGES) && sqliteVariable === undefined;
+  const sqlite = project.dependsOn(...SQLITE_PACKAGES) || sqliteVariable !== undefined;
   const codeMigrator = findKnexMigrator(project) ?? findTypeormMigrator(project) ?? findSequelizeMigrator(project);
   const sql = codeMigrator === null && (postgres || sqlite) ? findSqlFiles(project) : null;
   const sqlMigrator =
-    sql !== null && postgres ? { migrations: sql.glob, setup: null } : sqliteSetup(sql, sqliteVariable);
+    sql !== null && postgres ? { migrations: sql.glob, setup: null } : createSqliteMigrator(sql, sqliteVariable);
   const { migrations, setup } = codeMigrator ?? sqlMigrator ?? { migrations: null, setup: null };
-  const unsupported = postgres || sqlite ? [] : UNSUPPORTED.filter((name) => project.dependsOn(name));
-  const seeds = Object.keys(project.scripts).filter((name) => /(?:^|:)seed(?!.*create)/.test(name));
+  const unsupported = postgres || sqlite ? [] : UNSUPPORTED_PACKAGES.filter((name) => project.dependsOn(name));
+  const seedScripts = Object.keys(project.scripts).filter((name) => /(?:^|:)seed(?!.*create)/.test(name));
   const todo = (setupFile: string): string[] => [
     ...unsupported.map((name) => `The database of the package ${name} is not simulated.`),
     ...(migrations === null && (postgres || sqlite) ? [adviceWithoutMigrations(project, postgres, setupFile)] : []),
-    ...(seeds.length > 0
-      ? [`The script "${seeds[0]}" does not run. If the service needs its rows, import its file in ${setupFile}.`]
+    ...(seedScripts.length > 0
+      ? [`The script "${seedScripts[0]}" does not run. If the service needs its rows, import its file in ${setupFile}.`]
       : []),
   ];
   const extensions = postgres ? findExtensions(project) : [];
   return {
     postgres,
-    redis: project.dependsOn(...REDIS),
+    redis: project.dependsOn(...REDIS_PACKAGES),
     sqlite,
     extensions,
     sql: postgres ? sql : null,
@@ -95,24 +95,24 @@ function adviceWithoutMigrations(project: Project, isPostgres: boolean, setupFil
   const remedy = isPostgres
     ? 'save the output of `pg_dump --schema-only` as schema.sql'
     : `create them in ${setupFile}`;
-  const what = project.dependsOn('prisma') ? 'Prisma has no migrations here' : 'No migrations were found';
-  return `${what}. Unless the service creates its own tables, ${remedy}, delete the scenario, and run --init again.`;
+  const problem = project.dependsOn('prisma') ? 'Prisma has no migrations here' : 'No migrations were found';
+  return `${problem}. Unless the service creates its own tables, ${remedy}, delete the scenario, and run --init again.`;
 }
 
 function findSqlFiles(project: Project): SqlFiles | null {
-  const all = project.files.filter(
+  const sqlFiles = project.files.filter(
     (file) => file.endsWith('.sql') && !/\b(?:down|undo|seeds?)\.sql$|\bseeds?\//i.test(file),
   );
-  const first = all.find((file) => MIGRATION_FOLDER.test(file));
-  const single = all.filter((file) => SCHEMA_FILE.test(file)).sort((a, b) => a.length - b.length)[0];
-  if (first === undefined)
-    return single === undefined ? null : { glob: single, files: [single], hasDownSections: false };
-  const [, folder = ''] = MIGRATION_FOLDER.exec(first) ?? [];
-  const name = first.slice(folder.length + 1);
+  const firstMigration = sqlFiles.find((file) => MIGRATION_FOLDER.test(file));
+  const schemaFile = sqlFiles.filter((file) => SCHEMA_FILE.test(file)).sort((a, b) => a.length - b.length)[0];
+  if (firstMigration === undefined)
+    return schemaFile === undefined ? null : { glob: schemaFile, files: [schemaFile], hasDownSections: false };
+  const [, folder = ''] = MIGRATION_FOLDER.exec(firstMigration) ?? [];
+  const name = firstMigration.slice(folder.length + 1);
   // Prisma has a folder for each migration. Other tools have a file, or one for each direction.
   const ending = /(?:\/[a-z]+|[._-](?:up|do))?\.sql$/.exec(name)?.[0] ?? '.sql';
   const prefix = `${folder}/${name.slice(0, -ending.length).replace(/[^/]*$/, '')}`;
-  const files = all.filter(
+  const files = sqlFiles.filter(
     (file) =>
       file.startsWith(prefix) && file.endsWith(ending) && !file.slice(prefix.length, -ending.length).includes('/'),
   );
@@ -124,13 +124,16 @@ function findSqlFiles(project: Project): SqlFiles | null {
   };
 }
 
-/** Returns the extensions that migrations in code create. `postgres` finds those of its `schema` by itself. */
+/**
+ * Returns the PostgreSQL extensions that JavaScript migrations create. The simulated server detects those in SQL files
+ * by itself.
+ */
 function findExtensions(project: Project): string[] {
   const files = project.files.filter((file) => MIGRATION_FOLDER.test(file) && /\.[cm]?[jt]s$/.test(file));
-  const named = files.flatMap((file) => [
+  const matches = files.flatMap((file) => [
     ...project.read(file).matchAll(/create extension (?:if not exists )?\\?"?([\w-]+)/gi),
   ]);
-  return [...new Set(named.map(([, name = '']) => name.toLowerCase()))].filter((name) => name !== 'plpgsql');
+  return [...new Set(matches.map(([, name = '']) => name.toLowerCase()))].filter((name) => name !== 'plpgsql');
 }
 
 function findKnexMigrator(project: Project): Migrator | null {
@@ -154,11 +157,11 @@ await database.destroy();
 
 function findTypeormMigrator(project: Project): Migrator | null {
   if (!project.dependsOn('typeorm') || !project.files.some((file) => MIGRATION_FOLDER.test(file))) return null;
-  const named = Object.values(project.scripts).flatMap(
+  const matches = Object.values(project.scripts).flatMap(
     (script) => /(?:--dataSource|\s-d)[= ](\S+)/.exec(script)?.[1] ?? [],
   );
-  const usual = project.files.filter((file) => /(?:data-?source|ormconfig)\.[cm]?[jt]s$/i.test(file));
-  const [file] = [...named, ...usual].flatMap((path) => project.variantsOf(path));
+  const defaultFiles = project.files.filter((file) => /(?:data-?source|ormconfig)\.[cm]?[jt]s$/i.test(file));
+  const [file] = [...matches, ...defaultFiles].flatMap((path) => project.variantsOf(path));
   if (file === undefined) return null;
   return {
     migrations: `TypeORM, with ${file}`,
@@ -197,7 +200,7 @@ for (const name of readdirSync(${literal(folder)}).filter((each) => /\\.c?js$/.t
   };
 }
 
-function sqliteSetup(sql: SqlFiles | null, variable: string | undefined): Migrator | null {
+function createSqliteMigrator(sql: SqlFiles | null, variable: string | undefined): Migrator | null {
   if (sql === null || variable === undefined) return null;
   const statements = `readFileSync(file, 'utf8')${sql.hasDownSections ? `.split(${DOWN_SECTION})[0]` : ''}`;
   return {

@@ -33,38 +33,38 @@ export async function discover(options: DiscoveryOptions): Promise<Discovery> {
   const [best, ...others] = options.starts;
   const first = await discoverWith(best, options);
   for (const start of first.exploration === null ? others : []) {
-    const found = await discoverWith(start, options);
-    if (found.exploration !== null) return found;
+    const discovery = await discoverWith(start, options);
+    if (discovery.exploration !== null) return discovery;
   }
   return first;
 }
 
-/** Sets the variables that the service is missing, as long as the result does not get worse. */
+/** Probes repeatedly, setting variables that the service is missing, as long as the result does not get worse. */
 async function discoverWith(start: StartCommand, options: DiscoveryOptions): Promise<Discovery> {
   const { project, databases } = options;
-  let found = await probeWith(start, findEnvironment(project, databases, start.env), options);
+  let discovery = await probeWith(start, findEnvironment(project, databases, start.env), options);
   for (let round = 1; round < MAX_ROUNDS; round++) {
-    const { environment, exploration, failure, output, unset } = found;
+    const { environment, exploration, failure, output, unset } = discovery;
     const hasPort = exploration !== null && exploration.port < FIRST_EPHEMERAL_PORT;
     if (hasPort && exploration.routes.every(({ status }) => status !== null && status < 500)) break;
     // Env-validation libraries read a copy of process.env, so the probe cannot record their reads. But their errors
     // name the missing variables.
-    const named = [failure, ...output].join('\n').match(/\b[A-Z][A-Z_]{3,}\b/g) ?? [];
+    const mentionedNames = [failure, ...output].join('\n').match(/\b[A-Z][A-Z_]{3,}\b/g) ?? [];
     const isSet = (name: string): boolean => name in environment.inherited || name in environment.overrides;
-    const names = [...unset, ...named].filter(
+    const names = [...unset, ...mentionedNames].filter(
       (name) => !isSet(name) && !(hasPort && /^[A-Z]*(?<!DB|DATABASE|REDIS)_?PORT$/.test(name)),
     );
-    const filled = fillVariables(names, databases);
-    if (Object.keys(filled).length === 0) break;
+    const newVariables = fillVariables(names, databases);
+    if (Object.keys(newVariables).length === 0) break;
     const next = await probeWith(
       start,
-      { ...environment, overrides: { ...environment.overrides, ...filled } },
+      { ...environment, overrides: { ...environment.overrides, ...newVariables } },
       options,
     );
-    if (scoreDiscovery(next) < scoreDiscovery(found)) break;
-    found = next;
+    if (scoreDiscovery(next) < scoreDiscovery(discovery)) break;
+    discovery = next;
   }
-  return found;
+  return discovery;
 }
 
 function scoreDiscovery({ exploration }: Discovery): number {

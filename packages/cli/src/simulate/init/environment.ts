@@ -37,18 +37,18 @@ const SECRET = 'a-secret-that-is-only-for-the-simulator';
 export function findEnvironment(project: Project, servers: Servers, fromScript: Variables): Environment {
   const example = findExample(project);
   const isLoadedByNode = Object.values(project.scripts).some((script) => /--env-file\S*[= ]\.env(?:\s|$)/.test(script));
-  const documented = example === undefined ? {} : readVariables(project, example);
-  const real = project.has('.env') ? readVariables(project, '.env') : {};
-  const fillsBlanks = Object.keys(real).some((name) => documented[name] === '' && real[name] !== '' && !isSecret(name));
-  const needsReal = example === undefined ? isLoadedByNode && project.has('.env') : fillsBlanks;
-  const files = [...(example === undefined ? [] : [example]), ...(needsReal ? ['.env'] : [])];
-  const inherited = { ...documented, ...(needsReal && real) };
+  const exampleVariables = example === undefined ? {} : readVariables(project, example);
+  const dotEnvVariables = project.has('.env') ? readVariables(project, '.env') : {};
+  const fillsBlanks = Object.keys(dotEnvVariables).some((name) => exampleVariables[name] === '' && dotEnvVariables[name] !== '' && !isSecret(name));
+  const needsDotEnv = example === undefined ? isLoadedByNode && project.has('.env') : fillsBlanks;
+  const files = [...(example === undefined ? [] : [example]), ...(needsDotEnv ? ['.env'] : [])];
+  const inherited = { ...exampleVariables, ...(needsDotEnv && dotEnvVariables) };
   // The service may load `.env` by itself, so the addresses in there need overrides, too.
-  const known = { ...real, ...inherited, ...fromScript };
+  const allVariables = { ...dotEnvVariables, ...inherited, ...fromScript };
   const overrides = { ...fromScript };
-  for (const [name, value] of Object.entries(known)) {
+  for (const [name, value] of Object.entries(allVariables)) {
     const isEmptySecret = value === '' && isSecret(name);
-    const replacement = isEmptySecret ? SECRET : simulatedAddress(name, value, servers);
+    const replacement = isEmptySecret ? SECRET : toSimulatedAddress(name, value, servers);
     if (replacement !== null && replacement !== inherited[name]) overrides[name] = replacement;
   }
   return { files, inherited, overrides };
@@ -57,14 +57,14 @@ export function findEnvironment(project: Project, servers: Servers, fromScript: 
 /** Removes the private values of `.env` from the service's output, because scenarios are committed. */
 export function redact(project: Project, text: string): string {
   const example = findExample(project);
-  const published = Object.values(example === undefined ? {} : readVariables(project, example));
+  const exampleValues = Object.values(example === undefined ? {} : readVariables(project, example));
   const values = Object.values(project.has('.env') ? readVariables(project, '.env') : {});
-  const secrets = values.filter((value) => value.length >= MIN_SECRET_LENGTH && !published.includes(value));
-  return secrets.reduce((rest, secret) => rest.replaceAll(secret, '***'), text);
+  const secrets = values.filter((value) => value.length >= MIN_SECRET_LENGTH && !exampleValues.includes(value));
+  return secrets.reduce((redactedText, secret) => redactedText.replaceAll(secret, '***'), text);
 }
 
 /** Returns the variables of the project's example file, or else of its `.env`. */
-export function documentedVariables(project: Project): Variables {
+export function readDocumentedVariables(project: Project): Variables {
   const file = findExample(project) ?? '.env';
   return project.has(file) ? readVariables(project, file) : {};
 }
@@ -74,13 +74,13 @@ export function fillVariables(names: readonly string[], servers: Servers): Varia
   const hasUrl = names.some((name) => POSTGRES_VARIABLE.test(name) && URL_SUFFIX.test(name));
   return Object.fromEntries(
     names.flatMap((name) => {
-      const part = servers.postgres && !/REDIS|MONGO/.test(name) ? (POSTGRES_VARIABLE.exec(name)?.[1] ?? '') : '';
+      const suffix = servers.postgres && !/REDIS|MONGO/.test(name) ? (POSTGRES_VARIABLE.exec(name)?.[1] ?? '') : '';
       // node-postgres reads PGUSER and similar variables for every connection, but requires none of them.
       if (/^PG[A-Z]/.test(name) && (hasUrl || name !== 'PGHOST')) return [];
-      if (URL_SUFFIX.test(part)) return [[name, POSTGRES_URL]];
-      if (/^(?:USER(?:NAME)?|PASS(?:WORD)?|NAME|DB|DATABASE)$/.test(part)) return [[name, 'app']];
+      if (URL_SUFFIX.test(suffix)) return [[name, POSTGRES_URL]];
+      if (/^(?:USER(?:NAME)?|PASS(?:WORD)?|NAME|DB|DATABASE)$/.test(suffix)) return [[name, 'app']];
       if (/^(?:APP_|API_|HTTP_|SERVER_)?PORT$/.test(name)) return [[name, '3000']];
-      const value = isSecret(name) ? SECRET : simulatedAddress(name, null, servers);
+      const value = isSecret(name) ? SECRET : toSimulatedAddress(name, null, servers);
       return value === null ? [] : [[name, value]];
     }),
   );
@@ -103,16 +103,16 @@ function isSecret(name: string): boolean {
 }
 
 /** Returns null if the variable is not the address of a simulated server. `value` is null if the variable is unset. */
-function simulatedAddress(name: string, value: string | null, servers: Servers): string | null {
+function toSimulatedAddress(name: string, value: string | null, servers: Servers): string | null {
   if (servers.postgres && /^postgres(?:ql)?:/.test(value ?? '')) return POSTGRES_URL;
   if (servers.redis && /^rediss?:/.test(value ?? '')) return REDIS_URL;
   const isRedis = REDIS_VARIABLE.test(name);
   if (/MONGO|MYSQL|TEST/.test(name) || !(isRedis ? servers.redis : servers.postgres)) return null;
-  const [, part = ''] = (isRedis ? REDIS_VARIABLE : POSTGRES_VARIABLE).exec(name) ?? [];
+  const [, suffix = ''] = (isRedis ? REDIS_VARIABLE : POSTGRES_VARIABLE).exec(name) ?? [];
   const [host, port, url] = isRedis ? ['redis', '6379', REDIS_URL] : ['db', '5432', POSTGRES_URL];
-  if (/^HOST(?:NAME)?$/.test(part)) return host;
-  if (part === 'PORT') return port;
-  if (!URL_SUFFIX.test(part)) return null;
+  if (/^HOST(?:NAME)?$/.test(suffix)) return host;
+  if (suffix === 'PORT') return port;
+  if (!URL_SUFFIX.test(suffix)) return null;
   if (/^[\w.-]+:\d+$/.test(value ?? '')) return `${host}:${port}`;
   return value === null || value === '' ? url : null;
 }

@@ -55,31 +55,31 @@ export function exampleByName(name: string): unknown {
 }
 
 /** Returns a value that is likely to satisfy the schema. References are resolved in `document`. */
-export function exampleFromSchema(given: unknown, document: unknown, name = '', depth = 0): unknown {
-  const schema: Schema = Object(given);
+export function exampleFromSchema(rawSchema: unknown, document: unknown, name = '', depth = 0): unknown {
+  const schema: Schema = Object(rawSchema);
   if (depth > MAX_DEPTH) return null;
-  const inner = (each: unknown, field = name): unknown => exampleFromSchema(each, document, field, depth + 1);
-  if (schema.$ref !== undefined) return inner(resolveReference(schema, document));
+  const buildNested = (each: unknown, field = name): unknown => exampleFromSchema(each, document, field, depth + 1);
+  if (schema.$ref !== undefined) return buildNested(resolveReference(schema, document));
   const [type] = [schema.type ?? []].flat().filter((each) => each !== 'null');
-  const account = type === 'string' ? ACCOUNT_FIELDS.find(([pattern]) => pattern.test(name))?.[1] : undefined;
-  const fixed = schema.const ?? schema.enum?.[0] ?? account;
-  const documented =
+  const accountValue = type === 'string' ? ACCOUNT_FIELDS.find(([pattern]) => pattern.test(name))?.[1] : undefined;
+  const fixedValue = schema.const ?? schema.enum?.[0] ?? accountValue;
+  const documentedValue =
     schema.properties === undefined ? (schema.example ?? schema.examples?.[0] ?? schema.default) : undefined;
-  if ((fixed ?? documented ?? null) !== null) return fixed ?? documented;
+  if ((fixedValue ?? documentedValue ?? null) !== null) return fixedValue ?? documentedValue;
   const alternative = (schema.oneOf ?? schema.anyOf)?.find((each) => Object(each).type !== 'null');
-  if (alternative !== undefined && schema.properties === undefined) return inner(alternative);
+  if (alternative !== undefined && schema.properties === undefined) return buildNested(alternative);
   if (schema.allOf !== undefined) {
-    const parts = schema.allOf.map((each) => inner(each));
+    const parts = schema.allOf.map((each) => buildNested(each));
     return typeof parts[0] === 'object' ? Object.assign({}, ...parts) : parts[0];
   }
   if (type === 'array')
-    return Array.from({ length: Math.min(schema.minItems || 1, MAX_LENGTH) }, () => inner(schema.items));
+    return Array.from({ length: Math.min(schema.minItems || 1, MAX_LENGTH) }, () => buildNested(schema.items));
   if (type !== 'object' && schema.properties === undefined) return exampleScalar(schema, type, name);
   const { properties = {}, required } = schema;
   // Without required fields, as in an update, an empty body would change nothing.
   const names = Array.isArray(required) && required.length > 0 ? required : Object.keys(properties);
   const writable = names.filter((field) => Object(properties[field]).readOnly !== true);
-  return Object.fromEntries(writable.map((field) => [field, inner(properties[field], field)]));
+  return Object.fromEntries(writable.map((field) => [field, buildNested(properties[field], field)]));
 }
 
 /** Follows a `$ref` within the document. Returns other values unchanged. */
@@ -95,8 +95,8 @@ function exampleScalar(schema: Schema, type: string | undefined, name: string): 
   if (type === undefined) return exampleByName(name);
   if (type === 'boolean') return true;
   if (type !== 'string') return Math.max(1, minimum, typeof exclusiveMinimum === 'number' ? exclusiveMinimum + 1 : 1);
-  const named = FORMATS[format] ?? exampleByName(name);
-  const text = typeof named === 'string' ? named : exampleText(name);
+  const candidate = FORMATS[format] ?? exampleByName(name);
+  const text = typeof candidate === 'string' ? candidate : exampleText(name);
   // `{n}` may become a single digit.
   const padded = text.padEnd(Math.min(minLength, MAX_LENGTH) + (text.includes('{n}') ? 2 : 0), 'x');
   return padded.length > maxLength ? 'x'.repeat(Math.min(maxLength, MAX_LENGTH)) : padded;

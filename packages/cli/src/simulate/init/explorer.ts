@@ -33,8 +33,8 @@ export interface Hints {
   /** The routes of an OpenAPI file. */
   readonly documented: readonly Route[];
   /**
-   * Strings in the program that look like paths. They count only if the service responds differently than to an unknown
-   * path.
+   * Strings in the program that look like paths. One is taken for a route only if its response differs from the
+   * response to an unknown path.
    */
   readonly paths: readonly string[];
   /** Ports that the environment names, which are preferred to others, such as one for metrics. */
@@ -55,11 +55,11 @@ const MAX_ROUTES = 100;
 /** Has as many digits as the numbers that a generated scenario derives from the clock. */
 const ACCOUNT_NUMBER = '67200000';
 /** The statuses with which a service rejects an invalid body, with or without validation. */
-const REJECTIONS = [400, 422, 500];
+const REJECTION_STATUSES = [400, 422, 500];
 const UNKNOWN_PATH = '/no-such-route';
-const DOCUMENTATION = ['/docs', '/doc', '/api', '/api/docs', '/api-docs', '/swagger', '/documentation', '/openapi', ''];
+const DOCUMENTATION_PATHS = ['/docs', '/doc', '/api', '/api/docs', '/api-docs', '/swagger', '/documentation', '/openapi', ''];
 const DOCUMENT_ENDINGS = ['-json', '.json', '/json', '/openapi.json', '/swagger.json', '/swagger-ui-init.js', ''];
-const IS_DOCUMENTATION =
+const DOCUMENTATION_PATTERN =
   /swagger|openapi|graphi?ql|\/(?:api-)?doc(?:s|umentation)?(?:-json|-yaml)?(?:\/(?:json|yaml|static.*))?$|\/reference$/i;
 const VIEWER_SUFFIX = /^(?:|[-/](?:json|yaml)|\/index\.html|\/LICENSE)$/;
 /** The message of an error, up to its stack, in plain or JSON logs. */
@@ -77,15 +77,15 @@ export class Explorer {
   /** The `routeKey` of the most recently requested route, or null. */
   current: string | null = null;
   readonly #hints: Hints;
-  readonly #declared = new Map<string, Route>();
+  readonly #declaredRoutes = new Map<string, Route>();
   #missingFields: (readonly string[])[] = [];
   #fetch: Client['fetch'] = fetch;
   #port = 0;
   #headers: Readonly<Record<string, string>> = {};
   /** The response bodies of successful POST requests, by path. They supply the IDs for other routes. */
-  readonly #created = new Map<string, string>();
-  /** The original requests that got a server error and were then repaired. */
-  #replaced: TriedRoute[] = [];
+  readonly #creationResponses = new Map<string, string>();
+  /** The requests that got a server error, and then succeeded with a corrected body. */
+  #failedOriginals: TriedRoute[] = [];
   #requestCount = 0;
   /** The first error that the service has printed during the current request. */
   #printedError: string | null = null;
@@ -97,7 +97,7 @@ export class Explorer {
   onReport(report: Report): void {
     if (report.type === 'field') this.#missingFields.push(report.path);
     const route = report.type === 'route' ? toRoute(report.route) : null;
-    if (route !== null) this.#declared.set(routeKey(route), route);
+    if (route !== null) this.#declaredRoutes.set(routeKey(route), route);
   }
 
   onPrint(text: string): void {
@@ -108,7 +108,7 @@ export class Explorer {
   async explore(client: Client): Promise<Exploration | null> {
     this.#fetch = client.fetch;
     this.#headers = {};
-    this.#created.clear();
+    this.#creationResponses.clear();
     this.current = null;
     let startupMs = 0;
     for (; client.ports().length === 0 && startupMs < STARTUP_LIMIT_MS; startupMs += PAUSE_MS) await sleep(PAUSE_MS);
@@ -116,12 +116,12 @@ export class Explorer {
     if (!(await this.#choosePort(client.ports()))) return null;
     const routes = await this.#findRoutes();
     const login = await this.#logIn(routes);
-    const tried: TriedRoute[] = [];
-    this.#replaced = [];
+    const triedRoutes: TriedRoute[] = [];
+    this.#failedOriginals = [];
     for (const route of routes) {
-      if (login === null || !affectsAccount(route, login)) tried.push(await this.#tryRoute(route));
+      if (login === null || !affectsAccount(route, login)) triedRoutes.push(await this.#tryRoute(route));
     }
-    return { port: this.#port, startupMs, login, routes: [...tried, ...this.#replaced] };
+    return { port: this.#port, startupMs, login, routes: [...triedRoutes, ...this.#failedOriginals] };
   }
 
   async #choosePort(listening: readonly number[]): Promise<boolean> {
@@ -135,12 +135,12 @@ export class Explorer {
 
   /** Returns the routes ordered so that resources are created first, then read, and deleted last. */
   async #findRoutes(): Promise<Route[]> {
-    const served = await this.#fetchOpenApi();
-    const declared = [...this.#declared.values()].filter(({ path }) => !served?.isViewerPath(path));
-    const known = mergeRoutes(declared, served?.routes ?? this.#hints.documented);
-    const found = known.length > 0 ? known : await this.#confirmPaths();
-    const eligible = found.filter(
-      ({ method, path }) => !IS_DOCUMENTATION.test(path) && !ENDS_SESSION.test(`${method} ${path}`),
+    const servedDocument = await this.#fetchOpenApi();
+    const declared = [...this.#declaredRoutes.values()].filter(({ path }) => !servedDocument?.isViewerPath(path));
+    const knownRoutes = mergeRoutes(declared, servedDocument?.routes ?? this.#hints.documented);
+    const candidates = knownRoutes.length > 0 ? knownRoutes : await this.#confirmPaths();
+    const eligible = candidates.filter(
+      ({ method, path }) => !DOCUMENTATION_PATTERN.test(path) && !ENDS_SESSION.test(`${method} ${path}`),
     );
     if (eligible.length === 0) return [{ method: 'GET', path: '/' }];
     const rank = ({ method, path }: Route): number =>
@@ -150,13 +150,13 @@ export class Explorer {
 
   /** `isViewerPath` recognizes the routes that Swagger UI adds next to the document. */
   async #fetchOpenApi(): Promise<{ routes: Route[]; isViewerPath: (path: string) => boolean } | null> {
-    const declared = [...this.#declared.values()].filter(
-      ({ method, path }) => method === 'GET' && IS_DOCUMENTATION.test(path),
+    const declared = [...this.#declaredRoutes.values()].filter(
+      ({ method, path }) => method === 'GET' && DOCUMENTATION_PATTERN.test(path),
     );
-    const usual = DOCUMENTATION.flatMap((base) => DOCUMENT_ENDINGS.map((ending) => base + ending));
+    const commonPaths = DOCUMENTATION_PATHS.flatMap((base) => DOCUMENT_ENDINGS.map((ending) => base + ending));
     for (const path of new Set([
       ...declared.map((each) => each.path),
-      ...usual.filter((each) => each.startsWith('/')),
+      ...commonPaths.filter((each) => each.startsWith('/')),
     ])) {
       const routes = parseOpenApiRoutes(parseDocument((await this.#send({ method: 'GET', path })).text));
       const base = path.replace(/[-./](?:json|swagger-ui-init\.js)$/, '');
@@ -169,19 +169,19 @@ export class Explorer {
 
   /** Finds the routes of a server without a router: the paths whose response differs from that of an unknown path. */
   async #confirmPaths(): Promise<Route[]> {
-    const responseShape = async (method: string, path: string): Promise<string> => {
+    const fetchFingerprint = async (method: string, path: string): Promise<string> => {
       const { status, text } = await this.#send({ method, path, ...(method.startsWith('P') && { body: {} }) });
       return `${status} ${text.replaceAll(path.replace(':id', '1'), '').replace(/\d+/g, '0')}`;
     };
     const routes: Route[] = [];
     for (const path of this.#hints.paths.slice(0, MAX_ROUTES)) {
       // A handler that ignores the method is one route, not five.
-      const shapes = new Set<string>();
+      const fingerprints = new Set<string>();
       for (const method of new Set(['GET', ...METHODS])) {
-        const shape = await responseShape(method, path);
-        const isSpecial = !shape.startsWith('405') && shape !== (await responseShape(method, UNKNOWN_PATH));
-        if (isSpecial && !shapes.has(shape)) routes.push({ method, path });
-        shapes.add(shape);
+        const fingerprint = await fetchFingerprint(method, path);
+        const isHandled = !fingerprint.startsWith('405') && fingerprint !== (await fetchFingerprint(method, UNKNOWN_PATH));
+        if (isHandled && !fingerprints.has(fingerprint)) routes.push({ method, path });
+        fingerprints.add(fingerprint);
       }
     }
     return routes;
@@ -190,19 +190,19 @@ export class Explorer {
   async #logIn(routes: readonly Route[]): Promise<Login | null> {
     const posts = routes.filter(({ method, path }) => method === 'POST' && !path.includes(':'));
     // `/register` is more likely to be open to everyone than `/users`.
-    const registers = posts
+    const signUpRoutes = posts
       .filter(({ path }) => REGISTER.test(path))
       .sort((a, b) => Number(a.path.endsWith('s')) - Number(b.path.endsWith('s')));
-    const logins = posts.filter(({ path }) => LOGIN.test(path));
-    for (const candidate of logins.length === 0 ? [] : registers) {
+    const loginRoutes = posts.filter(({ path }) => LOGIN.test(path));
+    for (const candidate of loginRoutes.length === 0 ? [] : signUpRoutes) {
       const register = withPassword(await this.#tryRoute(candidate));
       // The account may exist despite an error, for example if only the welcome mail has failed.
       await this.#send(withAccount(register));
-      for (const each of logins) {
-        const learned = await this.#tryRoute(each);
+      for (const each of loginRoutes) {
+        const triedLogin = await this.#tryRoute(each);
         // A service may read the credentials only after it has accepted the other fields.
-        for (const body of [learned.body, { ...pickCredentials(register.body), ...Object(learned.body) }]) {
-          const login = { ...learned, body };
+        for (const body of [triedLogin.body, { ...pickCredentials(register.body), ...Object(triedLogin.body) }]) {
+          const login = { ...triedLogin, body };
           const reply = await this.#send(withAccount(login));
           const token = isSuccess(reply) ? await this.#startSession(reply, routes) : undefined;
           if (token !== undefined) return { register, login, token };
@@ -233,27 +233,27 @@ export class Explorer {
     return { path: token.path, scheme: best.scheme };
   }
 
-  async #tryRoute(given: Route): Promise<TriedRoute> {
+  async #tryRoute(route: Route): Promise<TriedRoute> {
     const send = async (body: unknown): Promise<BodyReply> => {
       this.#missingFields = [];
-      const reply = await this.#send({ ...given, body });
+      const reply = await this.#send({ ...route, body });
       return { ...reply, isSuccess: isSuccess(reply), missingFields: this.#missingFields };
     };
-    const isUnknown = given.method.startsWith('P') && Object.keys(Object(given.body)).length === 0;
-    const body = isUnknown ? await learnBody(send) : given.body;
-    const first = await this.#sendAndRecord(body === undefined ? given : { ...given, body });
+    const isBodyUnknown = route.method.startsWith('P') && Object.keys(Object(route.body)).length === 0;
+    const body = isBodyUnknown ? await learnBody(send) : route.body;
+    const firstTry = await this.#sendAndRecord(body === undefined ? route : { ...route, body });
     const repaired =
-      body !== undefined && REJECTIONS.includes(first.status ?? 0) ? await repairBody(body, send) : undefined;
-    if (repaired === undefined) return first;
-    const second = await this.#sendAndRecord({ ...given, body: repaired });
+      body !== undefined && REJECTION_STATUSES.includes(firstTry.status ?? 0) ? await repairBody(body, send) : undefined;
+    if (repaired === undefined) return firstTry;
+    const secondTry = await this.#sendAndRecord({ ...route, body: repaired });
     // Keeps the original failure too, so that the repair does not hide a bug.
-    if (first.status === 500) this.#replaced.push(first);
-    return second;
+    if (firstTry.status === 500) this.#failedOriginals.push(firstTry);
+    return secondTry;
   }
 
   async #sendAndRecord(route: Route): Promise<TriedRoute> {
     const reply = await this.#send(route);
-    if (route.method === 'POST' && isSuccess(reply)) this.#created.set(route.path, reply.text);
+    if (route.method === 'POST' && isSuccess(reply)) this.#creationResponses.set(route.path, reply.text);
     // The body of a server error rarely names the cause.
     const cause = (reply.status ?? 0) >= 500 ? this.#printedError : null;
     return { ...route, status: reply.status, detail: isSuccess(reply) ? '' : (cause ?? reply.text) };
@@ -265,8 +265,8 @@ export class Explorer {
     if (crash !== undefined) return { status: null, text: crash, cookie: '' };
     this.current = routeKey(route);
     this.#printedError = null;
-    const path = route.path.replace(/:(\w+)/g, (_, name: string, at: number) => {
-      const created = this.#created.get(route.path.slice(0, at - 1)) ?? '';
+    const path = route.path.replace(/:(\w+)/g, (_, name: string, offset: number) => {
+      const created = this.#creationResponses.get(route.path.slice(0, offset - 1)) ?? '';
       return new RegExp(`"(?:${name}|id)":"?([\\w-]+)`).exec(created)?.[1] ?? '1';
     });
     const hasBody = route.body !== undefined;
@@ -275,7 +275,7 @@ export class Explorer {
         method: route.method,
         redirect: 'manual',
         headers: { ...this.#headers, ...(hasBody && { 'content-type': 'application/json' }) },
-        // The agent recognizes the explorer's bodies by the tab.
+        // The trailing tab lets the instrumentation in `agent.ts` tell these bodies from other JSON.
         ...(hasBody && { body: `${JSON.stringify(route.body).replaceAll('{n}', String(++this.#requestCount))}\t` }),
         signal: AbortSignal.timeout(REQUEST_LIMIT_MS),
       });

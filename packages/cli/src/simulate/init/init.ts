@@ -23,9 +23,9 @@ export interface InitFlags {
 }
 
 /** An .mjs file is an ES module in every kind of project, and `tsc` ignores it. */
-const SCENARIO = 'polder.scenario.mjs';
+const DEFAULT_SCENARIO_FILE = 'polder.scenario.mjs';
 const SETUP_HEADER = '// Applies the migrations. It runs in the simulator, before each start of the service.\n';
-const STAGGER = `// Members take turns, so that they do not race to create the tables.
+const STAGGER_CODE = `// Members take turns, so that they do not race to create the tables.
 await new Promise((done) => setTimeout(done, 250 * (process.env.MEMBER - 1)));
 `;
 const DEFAULT_PORT = 3_000;
@@ -41,9 +41,9 @@ export async function init(
   signal: AbortSignal,
   folder = process.cwd(),
 ): Promise<ExitCode> {
-  const { scenario = SCENARIO } = flags;
+  const { scenario = DEFAULT_SCENARIO_FILE } = flags;
   const project = new Project(folder);
-  const starts = findStartCommands(project, flags.init === true ? undefined : flags.init);
+  const startCommands = findStartCommands(project, flags.init === true ? undefined : flags.init);
   const databases = findDatabases(project);
   const path = resolve(folder, scenario);
   const toUrlLiteral = (file: string): string =>
@@ -52,21 +52,21 @@ export async function init(
   // The user may have written or extended this module before a second attempt.
   const hasSetup = project.has(setupName);
   const setupFile = hasSetup || databases.setup !== null ? setupName : null;
-  const created: string[] = [];
+  const createdFiles: string[] = [];
   const create = (name: string, text: string): void => {
     createFile(resolve(folder, name), name, text);
-    created.push(name);
+    createdFiles.push(name);
   };
   let discovery: Discovery;
   try {
     // Creating the file empty reserves its name before the slow part.
     create(scenario, '');
     if (!hasSetup && databases.setup !== null)
-      create(setupName, setupText(databases.setup(toUrlLiteral), databases.postgres));
-    terminal.progress(`Starting ${starts[0].file} in the simulator.`);
-    discovery = await discover({ project, starts, databases, setupFile, signal });
+      create(setupName, generateSetup(databases.setup(toUrlLiteral), databases.postgres));
+    terminal.progress(`Starting ${startCommands[0].file} in the simulator.`);
+    discovery = await discover({ project, starts: startCommands, databases, setupFile, signal });
   } catch (cause) {
-    for (const name of created) rmSync(resolve(folder, name));
+    for (const name of createdFiles) rmSync(resolve(folder, name));
     throw signal.aborted ? new CommandError(ExitCode.unknown, 'Interrupted. No file was written.', { cause }) : cause;
   }
   const exploration = discovery.exploration ?? guessExploration(discovery);
@@ -78,8 +78,8 @@ export async function init(
     ...missing.map((name) => `The scenario imports ${name}: install that first.`),
   ];
   const lines = [
-    `Wrote ${created.join(' and ')} for:`,
-    ...describe(discovery, exploration, databases),
+    `Wrote ${createdFiles.join(' and ')} for:`,
+    ...formatSummary(discovery, exploration, databases),
     ...(todo.length === 0 ? [] : ['Left to do:', ...todo.map((each) => `  - ${each}`)]),
     'It checks that the service neither crashes nor answers with a server error. Add what your service guarantees.',
     'Run it with:',
@@ -100,8 +100,8 @@ export async function init(
 }
 
 /** Members share one PostgreSQL, and migration tools race on an empty database, so their starts are staggered. */
-function setupText(code: string, isShared: boolean): string {
-  return SETUP_HEADER + (isShared ? code.replace('\n\n', `\n\n${STAGGER}\n`) : code);
+function generateSetup(code: string, isShared: boolean): string {
+  return SETUP_HEADER + (isShared ? code.replace('\n\n', `\n\n${STAGGER_CODE}\n`) : code);
 }
 
 function guessExploration({ environment: { inherited, overrides } }: Discovery): Exploration {
@@ -110,7 +110,7 @@ function guessExploration({ environment: { inherited, overrides } }: Discovery):
   return { port: Number(PORT ?? APP_PORT) || DEFAULT_PORT, startupMs: 0, login: null, routes };
 }
 
-function describe(discovery: Discovery, { port, login, routes }: Exploration, databases: Databases): string[] {
+function formatSummary(discovery: Discovery, { port, login, routes }: Exploration, databases: Databases): string[] {
   const { postgres, sqlite, redis, migrations } = databases;
   const hasStarted = discovery.exploration !== null;
   const rows = {
@@ -130,15 +130,15 @@ function describe(discovery: Discovery, { port, login, routes }: Exploration, da
 function listTodo({ exploration, failure, output, environment }: Discovery): string[] {
   if (exploration === null) {
     const variables = Object.entries({ ...environment.inherited, ...environment.overrides });
-    const empty = variables.flatMap(([name, value]) => (value === '' ? [name] : []));
-    const printed = output
+    const emptyNames = variables.flatMap(([name, value]) => (value === '' ? [name] : []));
+    const printedLines = output
       .map((line) => `\n      ${stripVTControlCharacters(line).slice(0, MAX_LINE_LENGTH)}`)
       .join('');
     return [
-      `The service did not start in the simulator: ${failure}${printed && `\n    It printed:${printed}`}`,
-      ...(empty.length === 0
+      `The service did not start in the simulator: ${failure}${printedLines && `\n    It printed:${printedLines}`}`,
+      ...(emptyNames.length === 0
         ? []
-        : [`These variables are empty: ${empty.join(', ')}. Set those that it needs in .env.`]),
+        : [`These variables are empty: ${emptyNames.join(', ')}. Set those that it needs in .env.`]),
       'Correct the scenario. Or remove the cause, delete the scenario, and run --init again to learn the routes.',
     ];
   }

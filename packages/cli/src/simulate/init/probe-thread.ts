@@ -1,4 +1,7 @@
-/** The worker thread of a probe. It runs the service in the simulator, without faults, for the explorer. */
+/**
+ * The worker thread that `probe.ts` starts. It runs the service in the simulator without faults, while an `Explorer`
+ * client discovers its routes.
+ */
 import { stripVTControlCharacters } from 'node:util';
 import { parentPort, workerData } from 'node:worker_threads';
 import { direct, postgres, program, record, redis, scenario, seconds } from '@polder/testing';
@@ -7,7 +10,7 @@ import { type Exploration, Explorer, STARTUP_LIMIT_MS } from './explorer.ts';
 import type { ProbeRequest, ProbeResult } from './probe.ts';
 import { REPORT_PREFIX, type Report } from './report.ts';
 
-/** The maximum number of runs. Each route that crashes the service costs one. */
+/** The maximum number of runs. Whenever a route crashes the service, another run is needed. */
 const MAX_RUNS = 8;
 const OUTPUT_LINES = 8;
 /** The whole exploration is one operation, and must end before the simulator's liveness check fails. */
@@ -17,7 +20,7 @@ async function run(request: ProbeRequest): Promise<ProbeResult> {
   const explorer = new Explorer(request.hints);
   const unset = new Set<string>();
   let output: string[] = [];
-  let exploring: Promise<unknown> | undefined;
+  let explorationTask: Promise<unknown> | undefined;
   let exploration: Exploration | null = null;
   const replicas = await program(request.file, {
     members: 1,
@@ -30,18 +33,18 @@ async function run(request: ProbeRequest): Promise<ProbeResult> {
       ...(request.redis && { redis: redis() }),
     },
     print: (line) => {
-      const at = line.indexOf(REPORT_PREFIX);
-      if (at < 0) {
+      const prefixIndex = line.indexOf(REPORT_PREFIX);
+      if (prefixIndex < 0) {
         output.push(line.replace(/^.*?member \d+: /, ''));
         return explorer.onPrint(stripVTControlCharacters(line));
       }
-      const report: Report = JSON.parse(line.slice(at + REPORT_PREFIX.length));
+      const report: Report = JSON.parse(line.slice(prefixIndex + REPORT_PREFIX.length));
       if (report.type === 'unset') unset.add(report.name);
       else explorer.onReport(report);
     },
     operation: async (_, client) => {
-      exploring ??= explorer.explore(client).then((found) => (exploration = found));
-      await exploring;
+      explorationTask ??= explorer.explore(client).then((result) => (exploration = result));
+      await explorationTask;
       return null;
     },
   });
@@ -54,7 +57,7 @@ async function run(request: ProbeRequest): Promise<ProbeResult> {
   }).workload(direct('explore', 'none', () => ({ f: 'explore', key: '', value: null })));
   let failure = `it did not listen on any port within ${STARTUP_LIMIT_MS / 1_000} s of virtual time`;
   for (let runs = 0; runs < MAX_RUNS; runs++) {
-    [exploring, output] = [undefined, []];
+    [explorationTask, output] = [undefined, []];
     const { violation } = await record(probe, 1);
     if (violation === null || exploration !== null) break;
     failure = violation.sentence;

@@ -28,7 +28,7 @@ export interface ProbeRequest {
 
 export interface ProbeResult {
   readonly exploration: Exploration | null;
-  /** Why `exploration` is null. */
+  /** Why the service could not be explored, or null if it was. */
   readonly failure: string | null;
   /** The unset environment variables that the service read. */
   readonly unset: readonly string[];
@@ -36,23 +36,23 @@ export interface ProbeResult {
   readonly output: readonly string[];
 }
 
-const LIMIT_MS = 120_000;
+const TIMEOUT_MS = 120_000;
 
 /** Rejects only if `signal` aborts. */
 export async function probe(project: Project, request: ProbeRequest, signal: AbortSignal): Promise<ProbeResult> {
   const folder = mkdtempSync(join(tmpdir(), 'polder-init-'));
   const agent = join(folder, 'agent.mjs');
-  writeFileSync(agent, agentEntry(project));
-  const worker = new Worker(sibling('probe-thread'), {
+  writeFileSync(agent, generateAgentEntry(project));
+  const worker = new Worker(siblingPath('probe-thread'), {
     workerData: { ...request, preload: [agent, ...request.preload] },
   });
-  const timeout = AbortSignal.timeout(LIMIT_MS);
+  const timeout = AbortSignal.timeout(TIMEOUT_MS);
   try {
     const [result] = await once(worker, 'message', { signal: AbortSignal.any([signal, timeout]) });
     return { ...result, failure: result.failure?.replace(`${agent}, `, '') ?? null };
   } catch (error) {
     signal.throwIfAborted();
-    const failure = timeout.aborted ? `the run took more than ${LIMIT_MS / 1_000} s` : messageOf(error);
+    const failure = timeout.aborted ? `the run took more than ${TIMEOUT_MS / 1_000} s` : messageOf(error);
     return { exploration: null, failure, unset: [], output: [] };
   } finally {
     await worker.terminate();
@@ -60,16 +60,19 @@ export async function probe(project: Project, request: ProbeRequest, signal: Abo
   }
 }
 
-/** Returns a module that passes the service's own copies of the frameworks to the agent. */
-function agentEntry(project: Project): string {
-  const find = (name: string, ...dependents: string[]): string | null =>
+/**
+ * Returns the source of a module that passes the service's own copies of the web frameworks to `agent.ts`, which
+ * instruments them.
+ */
+function generateAgentEntry(project: Project): string {
+  const resolveIfInstalled = (name: string, ...dependents: string[]): string | null =>
     project.dependsOn(name.replace(/\/.*/, ''), ...dependents) ? project.resolvePackage(name, dependents) : null;
-  const express = find('express', '@nestjs/platform-express', '@feathersjs/express');
-  const koa = find('koa', '@feathersjs/koa');
-  const hono = find('hono/router/smart-router');
+  const express = resolveIfInstalled('express', '@nestjs/platform-express', '@feathersjs/express');
+  const koa = resolveIfInstalled('koa', '@feathersjs/koa');
+  const hono = resolveIfInstalled('hono/router/smart-router');
   const honoFiles = hono === null ? [] : [hono, hono.replace(/([\\/]dist)[\\/]cjs/, '$1')];
   return [
-    `import { instrument } from ${literal(sibling('agent'))};`,
+    `import { instrument } from ${literal(siblingPath('agent'))};`,
     express === null ? 'const express = undefined;' : `import express from ${literal(express)};`,
     koa === null ? 'const koa = undefined;' : `import koa from ${literal(koa)};`,
     ...honoFiles.map((file, i) => `import { SmartRouter as hono${i} } from ${literal(file)};`),
@@ -78,6 +81,6 @@ function agentEntry(project: Project): string {
 }
 
 /** Returns the path of a sibling module, which is TypeScript in tests and JavaScript otherwise. */
-function sibling(name: string): string {
+function siblingPath(name: string): string {
   return fileURLToPath(new URL(`./${name}${import.meta.url.endsWith('.ts') ? '.ts' : '.js'}`, import.meta.url));
 }

@@ -1,5 +1,5 @@
 /**
- * `polder simulate --init` runs the user's service with an agent preloaded (`agent.ts`). These are the reports that the
+ * `polder hunt --init` runs the user's service with an agent preloaded (`agent.ts`). These are the reports that the
  * agent sends back about what the service does.
  */
 

@@ -10,7 +10,7 @@ import {
 } from '@polder/core/simulation';
 import { investigate, play, replay, tellRun } from '@polder/testing';
 import type { AnyScenario } from '../scenarios.ts';
-import type { Divergence, Replayed } from '../threads/jobs.ts';
+import type { Divergence, ReplayOutcome } from '../threads/jobs.ts';
 
 /** How many timing variations are tried when a trace no longer reproduces its violation. */
 const VARIATIONS = 100;
@@ -21,7 +21,7 @@ export async function replayTrace(
   trace: Trace,
   shouldShrink: boolean,
   onProgress: (progress: ShrinkProgress) => void,
-): Promise<Replayed> {
+): Promise<ReplayOutcome> {
   if (scenario.name !== trace.scenario) {
     const message = `the trace belongs to scenario "${trace.scenario}", not to "${scenario.name}"`;
     const advice = `use --scenario with the file that recorded it, or set \`name: '${trace.scenario}'\` in that file`;

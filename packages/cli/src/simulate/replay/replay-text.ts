@@ -2,11 +2,11 @@
 import type { Trace } from '@polder/core/simulation';
 import { formatSeconds, grouped, plural } from '../duration.ts';
 import { drawRun, frameLines } from '../picture.ts';
-import type { Divergence, Replayed } from '../threads/jobs.ts';
+import type { Divergence, ReplayOutcome } from '../threads/jobs.ts';
 
 const MAX_UNPLAYED = 5;
 
-export interface ReplayResult extends Replayed {
+export interface ReplayResult extends ReplayOutcome {
   readonly path: string;
   readonly trace: Trace;
   /** The file of the smaller trace, if any. */
@@ -99,7 +99,7 @@ function formatTime(us: number | null): string {
   return us === null ? 'never reached now' : `at ${formatSeconds(us)}`;
 }
 
-function shrunkText({ size, runs }: NonNullable<Replayed['shrunk']>, out: string | null): string {
+function shrunkText({ size, runs }: NonNullable<ReplayOutcome['shrunk']>, out: string | null): string {
   const how = {
     minimal: 'minimal',
     smaller: 'shrunk, but not yet minimal',

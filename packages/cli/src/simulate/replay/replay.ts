@@ -6,7 +6,7 @@ import type { Terminal } from '../../terminal.ts';
 import { formatShrinkProgress, writeTrace } from '../hunt/findings.ts';
 import { ProgressLine } from '../progress-line.ts';
 import { BUILT_INS, type ScenarioFlags, type ScenarioSource, sourceOf } from '../scenarios.ts';
-import type { Replayed } from '../threads/jobs.ts';
+import type { ReplayOutcome } from '../threads/jobs.ts';
 import { Interrupted, withThreads } from '../threads/worker-thread.ts';
 import { type ReplayResult, replayJson, replayText } from './replay-text.ts';
 
@@ -50,7 +50,7 @@ async function play(
   flags: ReplayFlags,
   terminal: Terminal,
   signal: AbortSignal,
-): Promise<Replayed> {
+): Promise<ReplayOutcome> {
   let progress = '';
   let saved = '';
   const line = new ProgressLine(terminal, () => progress);

@@ -2,7 +2,7 @@ import { describeFault, type RunReport } from '@polder/core/simulation';
 import { expect, test } from 'vitest';
 import type { SimEvent } from './events.ts';
 import { narrate, STATUS_EVERY_US } from './narrator.ts';
-import { eventText } from './sim-text.ts';
+import { formatEvent } from './sim-text.ts';
 
 function runNarration(seed: number, members = 5, forUs = 6_000_000): { events: SimEvent[]; report: RunReport } {
   const events: SimEvent[] = [];
@@ -26,19 +26,19 @@ test('prints a table of the members every five simulated seconds', () => {
   const statuses = events.filter((event) => event.type === 'status');
   expect(statuses.map(({ atUs }) => atUs)).toEqual([STATUS_EVERY_US]);
   expect(statuses[0]?.members.map(({ member }) => member)).toEqual([1, 2, 3, 4, 5]);
-  const table = eventText(statuses[0] as SimEvent);
+  const table = formatEvent(statuses[0] as SimEvent);
   expect(table).toContain('MEMBER  STATE');
   expect(table.split('\n')).toHaveLength(7);
 });
 
 test('starts with the seed, and ends with the counts and the verdict', () => {
-  expect(eventText(events[0] as SimEvent)).toBe('seed 3: 5 members; faults occur for 6 simulated seconds');
-  const last = eventText(events.at(-1) as SimEvent);
-  expect(last).toContain('exercised, in ');
-  expect(last).toContain('no violation');
+  expect(formatEvent(events[0] as SimEvent)).toBe('seed 3: 5 members; faults occur for 6 simulated seconds');
+  const summary = formatEvent(events.at(-1) as SimEvent);
+  expect(summary).toContain('exercised, in ');
+  expect(summary).toContain('no violation');
   // The summary gives no reason, because a stop need not come from a damaged disk. Each stop event has its own `why`.
-  const two = eventText({ type: 'end', atUs: 0, report: { ...report, stopped: 2 } });
-  expect(two).toContain('  stopped     2 members halted before the end\n');
+  const summaryWithTwoStops = formatEvent({ type: 'end', atUs: 0, report: { ...report, stopped: 2 } });
+  expect(summaryWithTwoStops).toContain('  stopped     2 members halted before the end\n');
   expect(events.filter((event) => event.type === 'healed').map(({ atUs }) => atUs)).toEqual([6_000_000]);
 });
 
@@ -50,9 +50,9 @@ test('the same seed gives the same events, and another seed gives different ones
 test('reports why a member stopped by itself', () => {
   // One of these seeds has a disk failure that stops a member.
   for (let seed = 1; seed <= 30; seed++) {
-    const stopped = runNarration(seed, 3, 3_000_000).events.find((event) => event.type === 'stopped');
-    if (stopped === undefined) continue;
-    expect(eventText(stopped)).toMatch(/■ member \d stops itself: .+/);
+    const stopEvent = runNarration(seed, 3, 3_000_000).events.find((event) => event.type === 'stopped');
+    if (stopEvent === undefined) continue;
+    expect(formatEvent(stopEvent)).toMatch(/■ member \d stops itself: .+/);
     return;
   }
   throw new Error('no member stopped in 30 seeds');

@@ -1,4 +1,4 @@
-/** Runs one seed of a campaign, and reports its events. */
+/** Runs one seed of a built-in scenario, and reports its events. */
 import {
   describeFault,
   type RaftTypes,
@@ -18,7 +18,7 @@ export interface NarrateOptions {
   /** Simulated time during which faults occur. */
   readonly forUs: number;
   readonly seed: number;
-  /** A built-in scenario. Default: the general campaign of Raft. */
+  /** A built-in scenario. Default: Raft under random faults. */
   readonly protocol?: BuiltIn;
 }
 
@@ -52,20 +52,20 @@ function summarize(report: RunReport): SimReport {
   return { ...statistics, stopped, seen, violation, unknown, healedAtUs };
 }
 
-/** Returns the campaign's scenario with this cluster size and fault phase duration. */
+/** Returns the built-in scenario with this cluster size and fault phase duration. */
 function buildScenario(protocol: BuiltIn, members: number, forUs: number): Scenario<RaftTypes> {
   const { spec } = searchOf(protocol) as unknown as Scenario<RaftTypes>;
   const { replicas } = spec.options;
-  const chosen =
+  const sizedReplicas =
     typeof replicas === 'function'
       ? (seed: number, _?: number, edition?: number) => replicas(seed, members, edition)
       : replicas;
-  return new Scenario({ ...spec, options: { ...spec.options, replicas: chosen, faultPhaseUs: forUs } });
+  return new Scenario({ ...spec, options: { ...spec.options, replicas: sizedReplicas, faultPhaseUs: forUs } });
 }
 
 function healedEvents({ violation, simulatedUs }: RunReport, forUs: number): SimEvent[] {
-  const reached = violation === null ? simulatedUs : violation.atUs;
-  return reached >= forUs ? [{ type: 'healed', atUs: forUs }] : [];
+  const endUs = violation === null ? simulatedUs : violation.atUs;
+  return endUs >= forUs ? [{ type: 'healed', atUs: forUs }] : [];
 }
 
 /** Sorts by time, and keeps the order of events at the same time. */
@@ -76,7 +76,7 @@ function sortByTime(events: readonly SimEvent[]): SimEvent[] {
 class Narrator {
   readonly events: SimEvent[] = [];
   readonly #simulation: Simulation<RaftTypes>;
-  readonly #stopped = new Map<number, Error>();
+  readonly #reportedStops = new Map<number, Error>();
   #elections = 0;
   #nextStatusUs = STATUS_EVERY_US;
 
@@ -87,7 +87,7 @@ class Narrator {
   onEvent(atUs: number): void {
     // No event has occurred since the status was due, so the current status is still correct.
     while (atUs >= this.#nextStatusUs) {
-      this.events.push({ type: 'status', atUs: this.#nextStatusUs, members: this.#status() });
+      this.events.push({ type: 'status', atUs: this.#nextStatusUs, members: this.#collectStatus() });
       this.#nextStatusUs += STATUS_EVERY_US;
     }
     this.#detectStops(atUs);
@@ -99,20 +99,20 @@ class Narrator {
     if (elections === this.#elections) return;
     this.#elections = elections;
     const leaders = this.#simulation.status().filter((status) => status?.leads === true);
-    const newest = leaders.toSorted((a, b) => (b?.term ?? 0) - (a?.term ?? 0))[0];
-    if (newest != null) this.events.push({ type: 'elected', atUs, member: newest.id, term: newest.term });
+    const newestLeader = leaders.toSorted((a, b) => (b?.term ?? 0) - (a?.term ?? 0))[0];
+    if (newestLeader != null) this.events.push({ type: 'elected', atUs, member: newestLeader.id, term: newestLeader.term });
   }
 
   #detectStops(atUs: number): void {
     const { stopped } = this.#simulation;
     for (const [member, error] of stopped) {
-      if (this.#stopped.get(member) === error) continue;
-      this.#stopped.set(member, error);
+      if (this.#reportedStops.get(member) === error) continue;
+      this.#reportedStops.set(member, error);
       this.events.push({ type: 'stopped', atUs, member, why: error.message });
     }
   }
 
-  #status(): MemberLine[] {
+  #collectStatus(): MemberLine[] {
     return this.#simulation.ids.map((member) => {
       const { alive, paused } = this.#simulation.member(member);
       const status = this.#simulation.member(member).status();

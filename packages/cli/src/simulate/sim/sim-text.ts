@@ -4,51 +4,51 @@ import { formatSeconds, grouped, plural } from '../duration.ts';
 import { faultSymbol } from '../fault-spans.ts';
 import type { SimEvent, SimReport } from './events.ts';
 
-export function eventText(event: SimEvent): string {
+export function formatEvent(event: SimEvent): string {
   switch (event.type) {
     case 'begin': {
       const { seed, members, forUs } = event;
       return `seed ${seed}: ${plural(members, 'member')}; faults occur for ${forUs / 1_000_000} simulated seconds`;
     }
     case 'fault':
-      return line(event.atUs, `${faultSymbol(event.fault)} ${event.words}`);
+      return formatLine(event.atUs, `${faultSymbol(event.fault)} ${event.words}`);
     case 'elected':
-      return line(event.atUs, `★ member ${event.member} leads in term ${event.term}`);
+      return formatLine(event.atUs, `★ member ${event.member} leads in term ${event.term}`);
     case 'stopped':
-      return line(event.atUs, `■ member ${event.member} stops itself: ${event.why}`);
+      return formatLine(event.atUs, `■ member ${event.member} stops itself: ${event.why}`);
     case 'status':
-      return statusTable(event);
+      return formatStatus(event);
     case 'healed':
-      return line(event.atUs, '✓ the faults end; all links and members work, so the cluster must make progress');
+      return formatLine(event.atUs, '✓ the faults end; all links and members work, so the cluster must make progress');
     case 'violation':
-      return line(event.atUs, `◀ the invariant "${event.rule}" is violated: ${event.sentence}`);
+      return formatLine(event.atUs, `◀ the invariant "${event.rule}" is violated: ${event.sentence}`);
     case 'end':
-      return endText(event.report);
+      return formatEnd(event.report);
     default:
       return event satisfies never;
   }
 }
 
-function line(atUs: number, text: string): string {
+function formatLine(atUs: number, text: string): string {
   return `${formatSeconds(atUs).padStart(10)}  ${text}`;
 }
 
-function statusTable({ atUs, members }: Extract<SimEvent, { type: 'status' }>): string {
-  const cell = (value: string | number | null): string => (value === null ? '-' : String(value));
+function formatStatus({ atUs, members }: Extract<SimEvent, { type: 'status' }>): string {
+  const formatCell = (value: string | number | null): string => (value === null ? '-' : String(value));
   const table = formatTable(
     ['MEMBER', 'STATE', 'ROLE', 'TERM', 'COMMIT', 'APPLIED'],
     members.map(({ member, state, role, term, commit, applied }) =>
-      [member, state, role, term, commit, applied].map(cell),
+      [member, state, role, term, commit, applied].map(formatCell),
     ),
   );
-  return [line(atUs, 'status'), ...table.split('\n').map((row) => `            ${row}`)].join('\n');
+  return [formatLine(atUs, 'status'), ...table.split('\n').map((row) => `            ${row}`)].join('\n');
 }
 
-function endText(report: SimReport): string {
+function formatEnd(report: SimReport): string {
   const { operations, frames, faults, counts, seen, violation, unknown, events, simulatedUs, sources, stopped } =
     report;
-  const list = (things: Readonly<Record<string, number | undefined>>): string =>
-    Object.entries(things)
+  const formatCounts = (countsByName: Readonly<Record<string, number | undefined>>): string =>
+    Object.entries(countsByName)
       .map(([name, count]) => `${name} ${grouped(count ?? 0)}`)
       .join(', ');
   const verdict =
@@ -60,10 +60,10 @@ function endText(report: SimReport): string {
   return [
     `exercised, in ${grouped(events)} events and ${formatSeconds(simulatedUs)}:`,
     `  nemeses     ${sources.join(', ')}`,
-    `  faults      ${list(faults)}`,
+    `  faults      ${formatCounts(faults)}`,
     `  operations  ${grouped(operations.ok)} ok, ${grouped(operations.fail)} failed, ${grouped(operations.info)} unknown`,
-    `  frames      ${list(frames)}`,
-    `  reached     ${list(counts)}`,
+    `  frames      ${formatCounts(frames)}`,
+    `  reached     ${formatCounts(counts)}`,
     `  stopped     ${plural(stopped, 'member')} halted before the end`,
     `  seen        ${seen.length === 0 ? 'none of the expected events' : seen.join('; ')}`,
     verdict,

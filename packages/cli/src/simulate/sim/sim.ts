@@ -8,7 +8,7 @@ import { drawRun } from '../picture.ts';
 import type { BuiltIn } from '../scenarios.ts';
 import { Interrupted, withThreads } from '../threads/worker-thread.ts';
 import type { SimEvent } from './events.ts';
-import { eventText } from './sim-text.ts';
+import { formatEvent } from './sim-text.ts';
 
 export interface SimFlags {
   readonly members: number;
@@ -23,16 +23,16 @@ export async function sim(flags: SimFlags, terminal: Terminal, signal: AbortSign
   const { members, for: forMs, json = false } = flags;
   const seed = flags.seed ?? randomInt(1, 1_000_000_000);
   const { protocol } = flags;
-  const chosen = protocol === undefined ? {} : { protocol };
+  const protocolOption = protocol === undefined ? {} : { protocol };
   const protocolFlag = protocol === undefined ? '' : ` --protocol ${protocol}`;
   const command = `${polderCommand()} sim${protocolFlag} --members ${members} --for ${formatDuration(forMs)} --seed ${seed}`;
   terminal.progress(`Running: ${command}`);
-  const show = (event: SimEvent): void => terminal.data(json ? JSON.stringify(event) : eventText(event));
+  const printEvent = (event: SimEvent): void => terminal.data(json ? JSON.stringify(event) : formatEvent(event));
   try {
     const report = await withThreads(1, signal, ([thread]) =>
       (thread as NonNullable<typeof thread>).run<'narrate'>(
-        { type: 'narrate', members, forUs: forMs * 1_000, seed, ...chosen },
-        show,
+        { type: 'narrate', members, forUs: forMs * 1_000, seed, ...protocolOption },
+        printEvent,
       ),
     );
     if (!json && report.violation !== null) terminal.data(`\n${drawRun(report)}\n`);

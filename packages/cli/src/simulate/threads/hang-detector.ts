@@ -13,7 +13,7 @@ const SAMPLE_TIMEOUT_MS = 5_000;
  * thread writes its current step to `stepCounter`, and is not sampled while that advances.
  */
 export async function detectHang(worker: Worker, stepCounter: Int32Array, signal: AbortSignal): Promise<string | null> {
-  let last: ThreadSample | null = null;
+  let lastSample: ThreadSample | null = null;
   let lastStep: number | undefined;
   let waitMs = FIRST_SAMPLE_MS;
   for (;;) {
@@ -23,14 +23,14 @@ export async function detectHang(worker: Worker, stepCounter: Int32Array, signal
     if (step === 0 || stepCounter[0] !== step) continue;
     const sample: ThreadSample | null = await sampleThread(worker, SAMPLE_TIMEOUT_MS);
     if (signal.aborted) return null;
-    const isSame = sample !== null && sample.seed === last?.seed && sample.step === last.step && step === lastStep;
-    if (isSame) return describeHang(sample, waitMs);
-    [last, lastStep] = [sample, step];
+    const isUnchanged = sample !== null && sample.seed === lastSample?.seed && sample.step === lastSample.step && step === lastStep;
+    if (isUnchanged) return describeHang(sample, waitMs);
+    [lastSample, lastStep] = [sample, step];
     waitMs *= 2;
   }
 }
 
-function describeHang({ seed, member, callback, location }: ThreadSample, sinceMs: number): string {
-  const what = callback === '' ? 'a function of the scenario' : `member ${member}'s callback ${callback}`;
-  return `${seed === null ? 'The scenario' : `Seed ${seed}`} hangs: ${what} has not returned for ${sinceMs / 1_000} s${location === '' ? '' : `, at ${location}`}.`;
+function describeHang({ seed, member, callback, location }: ThreadSample, durationMs: number): string {
+  const culprit = callback === '' ? 'a function of the scenario' : `member ${member}'s callback ${callback}`;
+  return `${seed === null ? 'The scenario' : `Seed ${seed}`} hangs: ${culprit} has not returned for ${durationMs / 1_000} s${location === '' ? '' : `, at ${location}`}.`;
 }

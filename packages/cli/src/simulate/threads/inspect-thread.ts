@@ -31,7 +31,7 @@ interface Frame {
 const INTERNAL_FILES = /^$|^node:|\/(?:@polder|packages)\/(?:core|testing|cli)\/(?:dist|src)\//;
 /** Polder's checkers may run for a long time, but they always terminate, so they never count as a hang. */
 const CHECKERS = /\/core\/(?:dist|src)\/verification\/checkers\//;
-const DRIVEN_SIMULATION = call(findDrivenSimulation);
+const DRIVEN_SIMULATION = callExpression(findDrivenSimulation);
 
 /**
  * Pauses a thread briefly. Returns null if it is running no user code, is inside one of Polder's checkers, or does not
@@ -56,8 +56,8 @@ async function sampleNow(worker: Worker, limitMs: number): Promise<ThreadSample 
   const { Session } = await import('node:inspector');
   const session = new Session();
   session.connect();
-  const done = new AbortController();
-  const exited = once(worker, 'exit', { signal: done.signal }).then(
+  const sampleFinished = new AbortController();
+  const exited = once(worker, 'exit', { signal: sampleFinished.signal }).then(
     () => null,
     () => null,
   );
@@ -66,12 +66,12 @@ async function sampleNow(worker: Worker, limitMs: number): Promise<ThreadSample 
     const sessionId = await Promise.race([attach(session, worker.threadId), timedOut, exited]);
     if (sessionId === null) return null;
     const thread = new ThreadDebugger(session, sessionId);
-    const found = await Promise.race([pauseAndDescribe(thread), timedOut, exited]);
+    const sample = await Promise.race([pauseAndDescribe(thread), timedOut, exited]);
     // This resumes a paused thread and cancels a pending pause. Disconnecting does neither.
     await Promise.race([thread.request('Debugger.disable'), exited]);
-    return found;
+    return sample;
   } finally {
-    done.abort();
+    sampleFinished.abort();
     session.disconnect();
   }
 }
@@ -79,7 +79,7 @@ async function sampleNow(worker: Worker, limitMs: number): Promise<ThreadSample 
 async function pauseAndDescribe(thread: ThreadDebugger): Promise<ThreadSample | null> {
   await thread.request('Debugger.enable');
   void thread.request('Debugger.pause');
-  return describe(thread, await thread.paused);
+  return describeStack(thread, await thread.paused);
 }
 
 /** Returns the ID of a debugging session with this thread. */
@@ -93,18 +93,18 @@ function attach(session: Session, threadId: number): Promise<string> {
   });
 }
 
-async function describe(thread: ThreadDebugger, frames: readonly Frame[]): Promise<ThreadSample | null> {
+async function describeStack(thread: ThreadDebugger, frames: readonly Frame[]): Promise<ThreadSample | null> {
   const isInternal = ({ location }: Frame): boolean => INTERNAL_FILES.test(thread.fileOf(location.scriptId));
   const userFrame = frames.find((frame) => !isInternal(frame));
-  const inner = userFrame === undefined ? frames : frames.slice(0, frames.indexOf(userFrame));
-  if (inner.some(({ location }) => CHECKERS.test(thread.fileOf(location.scriptId)))) return null;
+  const innerFrames = userFrame === undefined ? frames : frames.slice(0, frames.indexOf(userFrame));
+  if (innerFrames.some(({ location }) => CHECKERS.test(thread.fileOf(location.scriptId)))) return null;
   const location = userFrame === undefined ? '' : await locate(thread, userFrame);
   for (const frame of userFrame === undefined ? [] : frames.filter(isInternal)) {
-    const position = await thread.evaluate(frame, call(readFramePosition, { source: 'this' }));
+    const position = await thread.evaluate(frame, callExpression(readFramePosition, { source: 'this' }));
     if (typeof position?.step === 'number') return { ...position, location };
   }
   // Asynchronous code may be between two steps, with none of its functions on the stack.
-  const position = await thread.evaluate(null, call(readDrivenPosition, DRIVEN_SIMULATION));
+  const position = await thread.evaluate(null, callExpression(readDrivenPosition, DRIVEN_SIMULATION));
   if (typeof position?.step === 'number') return { ...position, location };
   // Checks also run after a run has ended, for example to explain it.
   return userFrame === undefined ? null : { seed: null, step: 0, member: 0, callback: '', location };
@@ -115,7 +115,7 @@ async function locate(thread: ThreadDebugger, { location }: Frame): Promise<stri
   const file = thread.fileOf(location.scriptId);
   const line = location.lineNumber + 1;
   const generated = literal(`${file}:${line}:${location.columnNumber + 1}`);
-  const original = await thread.evaluate(null, call(mapSourceLocation, DRIVEN_SIMULATION, generated));
+  const original = await thread.evaluate(null, callExpression(mapSourceLocation, DRIVEN_SIMULATION, generated));
   return original ?? `${file.slice(file.lastIndexOf('/') + 1)}:${line}`;
 }
 
@@ -127,7 +127,7 @@ interface Expression<Value> {
 }
 
 /** Builds the expression that calls one of the functions in probes.ts. */
-function call<Args extends unknown[], Value>(
+function callExpression<Args extends unknown[], Value>(
   probe: (...args: Args) => Value,
   ...args: NoInfer<{ [I in keyof Args]: Expression<Args[I]> }>
 ): Expression<Value> {

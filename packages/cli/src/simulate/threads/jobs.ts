@@ -22,7 +22,7 @@ interface Jobs {
       readonly hash: string;
       /** How many members the first seed has. */
       readonly members: number;
-      /** Whether the scenario's runs can be rewound, which the lab requires. Runs of asynchronous code cannot. */
+      /** Whether the scenario's runs can be rewound, which `polder lab` requires. Runs of asynchronous code cannot. */
       readonly isInLab: boolean;
     };
   };
@@ -51,19 +51,19 @@ interface Jobs {
   readonly replay: {
     readonly request: { readonly source: ScenarioSource; readonly trace: Trace; readonly shrink: boolean };
     readonly updates: ShrinkProgress;
-    readonly result: Replayed;
+    readonly result: ReplayOutcome;
   };
-  /** Runs seeds until one catches this bug of the zoo. */
+  /** Runs seeds until one catches the given injected bug (see `polder zoo`). */
   readonly detect: {
     readonly request: { readonly bug: string; readonly from: number; readonly seeds: number };
     readonly updates: { readonly tried: number };
-    readonly result: Detected;
+    readonly result: DetectionResult;
   };
   /** Explains a seed that catches this bug. A run found by random search is first shrunk, for at most `forMs`. */
   readonly explain: {
     readonly request: { readonly bug: string; readonly seed: number; readonly forMs: number };
     readonly updates: ShrinkProgress;
-    readonly result: Explained;
+    readonly result: BugExplanation;
   };
   /** Runs one seed, and reports its events. */
   readonly narrate: {
@@ -83,7 +83,7 @@ export type Job<Type extends JobType = JobType> = { [T in Type]: { readonly type
 export type Update<Type extends JobType> = Jobs[Type]['updates'];
 export type Result<Type extends JobType> = Jobs[Type]['result'];
 
-export interface Replayed {
+export interface ReplayOutcome {
   readonly report: RunReport;
   /** The events on which the violation depends. Empty if there is no violation. */
   readonly story: readonly StoryStep[];
@@ -103,7 +103,7 @@ export interface Divergence {
   readonly beforeUs: number | null;
 }
 
-export interface Detected {
+export interface DetectionResult {
   readonly caught: boolean;
   readonly seeds: number;
   readonly seed: number;
@@ -111,7 +111,7 @@ export interface Detected {
   readonly violation: TracedViolation | null;
 }
 
-export type Explained =
+export type BugExplanation =
   | ({ readonly type: 'search' } & Omit<Finding, 'steps'>)
   | { readonly type: 'schedule'; readonly story: readonly StoryStep[] };
 

@@ -6,13 +6,13 @@ import { CommandError, ExitCode } from '../../exit-code.ts';
 import { replayTrace } from '../replay/play.ts';
 import { loadScenario } from '../scenarios.ts';
 import { narrate } from '../sim/narrator.ts';
-import type { Detected, Explained, Job, JobType, Result, Update } from './jobs.ts';
+import type { DetectionResult, BugExplanation, Job, JobType, Result, Update } from './jobs.ts';
 
 /** Throws a `CommandError` or a `PolderError` if the user can fix the problem. */
-export async function perform(job: Job, emit: (update: Update<JobType>) => void): Promise<Result<JobType>> {
+export async function performJob(job: Job, emit: (update: Update<JobType>) => void): Promise<Result<JobType>> {
   switch (job.type) {
     case 'describe':
-      return describe(job);
+      return describeScenario(job);
     case 'seeds':
       return runSeeds(job);
     case 'record':
@@ -32,7 +32,7 @@ export async function perform(job: Job, emit: (update: Update<JobType>) => void)
   }
 }
 
-async function describe({ source, hashOfSeed }: Job<'describe'>): Promise<Result<'describe'>> {
+async function describeScenario({ source, hashOfSeed }: Job<'describe'>): Promise<Result<'describe'>> {
   const scenario = await loadScenario(source);
   const hash = hashOfSeed === null ? '' : (await record(scenario, hashOfSeed)).hash;
   const { replicas } = scenario.spec.options;
@@ -42,18 +42,18 @@ async function describe({ source, hashOfSeed }: Job<'describe'>): Promise<Result
 
 async function runSeeds({ source, from, seeds: count }: Job<'seeds'>): Promise<Result<'seeds'>> {
   const scenario = await loadScenario(source);
-  let done = 0;
+  let completedCount = 0;
   const onSeed = ({ violation }: { readonly violation: unknown }): boolean => {
-    done++;
+    completedCount++;
     return violation === null;
   };
   try {
     return await run(scenario, { from, seeds: count, onSeed });
   } catch (error) {
     // The user can fix a `PolderError`. Any other error is a bug, so its stack helps.
-    const isKnown = error instanceof Error && error.name === 'PolderError';
-    const what = error instanceof Error ? ((isKnown ? null : error.stack) ?? error.message) : String(error);
-    throw new CommandError(ExitCode.unknown, `Seed ${from + done} could not run: ${what}`, { cause: error });
+    const isUserError = error instanceof Error && error.name === 'PolderError';
+    const details = error instanceof Error ? ((isUserError ? null : error.stack) ?? error.message) : String(error);
+    throw new CommandError(ExitCode.unknown, `Seed ${from + completedCount} could not run: ${details}`, { cause: error });
   }
 }
 
@@ -63,7 +63,7 @@ async function recordTrace({ source, seed }: Job<'record'>): Promise<Result<'rec
 }
 
 function findBug(id: string): Bug {
-  const bug = BUGS.find((known) => known.id === id);
+  const bug = BUGS.find((candidate) => candidate.id === id);
   if (bug === undefined) throw new CommandError(ExitCode.unknown, `Unknown bug "${id}".`);
   return bug;
 }
@@ -71,7 +71,7 @@ function findBug(id: string): Bug {
 async function explainBug(
   { bug, seed, forMs }: Job<'explain'>,
   emit: (update: Update<'explain'>) => void,
-): Promise<Explained> {
+): Promise<BugExplanation> {
   const reproduction = defined(findBug(bug).reproduction, 'every bug of the zoo can be reproduced');
   if (reproduction.type === 'schedule') return { type: 'schedule', story: reproduction.tell(seed) };
   const { scenario } = reproduction;
@@ -84,7 +84,7 @@ async function explainBug(
   return { type: 'search', ...finding };
 }
 
-function tryBug({ bug: id, from, seeds: count }: Job<'detect'>, emit: (update: Update<'detect'>) => void): Detected {
+function tryBug({ bug: id, from, seeds: count }: Job<'detect'>, emit: (update: Update<'detect'>) => void): DetectionResult {
   const bug = findBug(id);
   const startedMs = performance.now();
   const onSeed = (tried: number): boolean => {

@@ -29,7 +29,10 @@ export function readDrivenPosition(simulation: DrivenSimulation | undefined): Po
   return simulation?.present;
 }
 
-/** Applies the source maps of a simulated Node program, which only its protocol has, to `file:line:column`. */
+/**
+ * Maps `file:line:column` to the original source. Only the protocol of a simulated Node program has the source maps, so
+ * this formats a fake error with it.
+ */
 export function mapSourceLocation(simulation: DrivenSimulation | undefined, location: string): string | null {
   const error = { name: 'Error', message: '', stack: `Error\n    at ${location}` };
   return simulation?.protocolRun.shared.whereOf(error) ?? null;

@@ -23,7 +23,7 @@ export class WorkerThread {
   #lastId = 0;
   #pending: PendingJob | null = null;
   #endReason: Error | null = null;
-  #watching: Promise<void> = Promise.resolve();
+  #hangDetection: Promise<void> = Promise.resolve();
 
   constructor() {
     this.#worker = new Worker(workerEntry(), { execArgv: workerFlags(), workerData: this.#stepCounter });
@@ -40,16 +40,16 @@ export class WorkerThread {
     assert(this.#pending === null, 'a worker thread does one job at a time');
     if (this.#endReason !== null) return Promise.reject(this.#endReason);
     const id = ++this.#lastId;
-    const done = new AbortController();
-    if ('source' in job && job.source.type === 'file') this.#watching = this.#watch(done.signal);
+    const jobFinished = new AbortController();
+    if ('source' in job && job.source.type === 'file') this.#hangDetection = this.#watchForHang(jobFinished.signal);
     return new Promise<Result<Type>>((resolve, reject) => {
       this.#pending = { id, update, resolve, reject };
       this.#worker.postMessage({ id, job: job as Job } satisfies ToWorker);
-    }).finally(() => done.abort());
+    }).finally(() => jobFinished.abort());
   }
 
   /** Terminates the thread if a function of the scenario hangs. */
-  async #watch(signal: AbortSignal): Promise<void> {
+  async #watchForHang(signal: AbortSignal): Promise<void> {
     const message = await detectHang(this.#worker, this.#stepCounter, signal);
     if (message === null) return;
     this.#end(threadError(message));
@@ -63,21 +63,21 @@ export class WorkerThread {
 
   async end(): Promise<void> {
     this.#end(new Interrupted('the worker thread was ended'));
-    await this.#watching;
+    await this.#hangDetection;
     await this.#worker.terminate();
   }
 
   #onMessage(message: FromWorker): void {
     const pending = this.#pending;
     if (pending === null || pending.id !== message.id) return;
-    if (message.type === 'update') return this.#update(pending, message.update);
+    if (message.type === 'update') return this.#reportProgress(pending, message.update);
     this.#pending = null;
     if (message.type === 'answer') pending.resolve(message.answer as never);
     else pending.reject(threadError(message.message));
   }
 
   /** An error thrown by the progress callback fails the job, not the process. */
-  #update(pending: PendingJob, update: unknown): void {
+  #reportProgress(pending: PendingJob, update: unknown): void {
     try {
       pending.update(update as never);
     } catch (error) {

@@ -3,12 +3,13 @@ import { setFlagsFromString } from 'node:v8';
 import { parentPort, workerData } from 'node:worker_threads';
 import { CommandError } from '../../exit-code.ts';
 import type { FromWorker, ToWorker } from './jobs.ts';
-import { perform } from './perform.ts';
+import { performJob } from './perform.ts';
 
 const port = parentPort;
 if (port === null) throw new Error('this module is a worker thread: it is started by worker-thread.ts');
 
-// Events, messages and effects have more than the four shapes for which V8 compiles a fast path. Searches gain 5 to 10 %.
+// Events, messages and effects have more than the four object shapes that V8's polymorphic inline caches hold by
+// default. Raising the limit speeds up searches by 5 to 10 %.
 setFlagsFromString('--max-valid-polymorphic-map-count=16');
 
 // Simulations write their current step to this global, which `hang-detector.ts` watches.
@@ -16,7 +17,7 @@ Object.assign(globalThis, { [Symbol.for('polder.pulse')]: workerData });
 
 port.on('message', ({ id, job }: ToWorker) => {
   const post = (message: FromWorker): void => port.postMessage(message);
-  perform(job, (update) => post({ id, type: 'update', update })).then(
+  performJob(job, (update) => post({ id, type: 'update', update })).then(
     (result) => post({ id, type: 'answer', answer: result }),
     (error: unknown) => post({ id, type: 'failed', message: describeError(error) }),
   );

@@ -1,15 +1,20 @@
-/** Formats the results of the zoo, as a table and as JSON. */
+/**
+ * Formats the results of `polder zoo`, which checks that the simulator catches injected bugs, as a table and as JSON.
+ */
 import { assert, defined } from '@polder/core';
 import type { Bug } from '@polder/core/simulation';
 import { formatTable } from '../../terminal.ts';
 import { storyText, violationHeading } from '../hunt/hunt-text.ts';
 import { drawRun } from '../picture.ts';
-import type { Detected, Explained } from '../threads/jobs.ts';
+import type { DetectionResult, BugExplanation } from '../threads/jobs.ts';
 
-/** A higher limit than for a shrunk run, because a hand-written schedule only makes sense with all of its phases. */
+/**
+ * The maximum number of events shown for a hand-written fault schedule. It is higher than for a shrunk run, because
+ * such a schedule only makes sense when all of its phases are shown.
+ */
 const MAX_SCHEDULE_MOMENTS = 150;
 
-export type Trial = Detected;
+export type Trial = DetectionResult;
 
 /** The combined result of all trials for one bug. */
 export interface Tally {
@@ -30,12 +35,12 @@ export interface Tally {
 
 export function tallyTrials(bug: Tally['bug'], trials: readonly Trial[], starts: number): Tally {
   const caught = trials.filter((trial) => trial.caught);
-  const none = { bug, starts, tried: trials.length, caught: caught.length, seedsToDetection: null, violation: null };
-  if (trials.length === 0) return { ...none, seconds: null, seed: null };
+  const emptyTally = { bug, starts, tried: trials.length, caught: caught.length, seedsToDetection: null, violation: null };
+  if (trials.length === 0) return { ...emptyTally, seconds: null, seed: null };
   const seedsToDetection = median(trials.map((trial) => (trial.caught ? trial.seeds : Number.POSITIVE_INFINITY)));
   const fastest = caught.toSorted((a, b) => a.seeds - b.seeds)[0];
   return {
-    ...none,
+    ...emptyTally,
     seedsToDetection: Number.isFinite(seedsToDetection) ? seedsToDetection : null,
     seconds: median(trials.map((trial) => trial.seconds)),
     violation: fastest?.violation ?? null,
@@ -48,8 +53,8 @@ export function isCaught({ starts, caught }: Tally): boolean {
   return caught === starts;
 }
 
-/** `explained` is the failing run, if `tallies` has only one bug. */
-export function zooJson(tallies: readonly Tally[], explained: Explained | null = null): string {
+/** `explanation` describes the failing run, if `tallies` has only one bug. */
+export function formatZooJson(tallies: readonly Tally[], explanation: BugExplanation | null = null): string {
   const bugs = tallies.map((tally) => ({
     id: tally.bug.id,
     rule: tally.violation?.rule ?? null,
@@ -64,47 +69,47 @@ export function zooJson(tallies: readonly Tally[], explained: Explained | null =
     tried: tally.tried,
     caughtStarts: tally.caught,
     seed: tally.seed,
-    ...(explained === null ? {} : { story: explained.story }),
+    ...(explanation === null ? {} : { story: explanation.story }),
   }));
   return JSON.stringify({ bugs, score: computeScore(tallies) });
 }
 
-export function zooTable(tallies: readonly Tally[]): string {
+export function formatZooTable(tallies: readonly Tally[]): string {
   const hasSeveralTrials = tallies.some(({ starts }) => starts > 1);
-  const heads = ['BUG', 'CAUGHT', hasSeveralTrials ? 'SEEDS (MEDIAN)' : 'SEEDS', 'SECONDS', 'BY'];
+  const headers = ['BUG', 'CAUGHT', hasSeveralTrials ? 'SEEDS (MEDIAN)' : 'SEEDS', 'SECONDS', 'BY'];
   const rows = tallies.map((tally) => [
     tally.bug.id,
-    caughtText(tally),
+    formatCaught(tally),
     tally.seedsToDetection === null ? '-' : String(tally.seedsToDetection),
     tally.seconds === null ? '-' : tally.seconds.toFixed(1),
     tally.bug.caughtBy.type,
   ]);
-  const [head, ...lines] = formatTable(heads, rows).split('\n');
+  const [head, ...lines] = formatTable(headers, rows).split('\n');
   // Sentences are too long for columns, so they follow the row.
-  const table = lines.flatMap((line, i) => [line, ...detailLines(defined(tallies[i], 'a line for each bug'))]);
-  return [head, ...table, '', scoreText(tallies)].join('\n');
+  const table = lines.flatMap((line, i) => [line, ...formatDetails(defined(tallies[i], 'a line for each bug'))]);
+  return [head, ...table, '', formatScore(tallies)].join('\n');
 }
 
 /** Explains the run that caught a bug, in the format of `polder hunt`. */
-export function zooStory({ violation, seed }: Tally, explained: Explained): string {
+export function formatZooStory({ violation, seed }: Tally, explanation: BugExplanation): string {
   assert(violation !== null && seed !== null, 'only a caught bug has a story');
-  if (explained.type === 'search') return storyText(explained, explained.trace.violation ?? violation, seed);
-  const { story } = explained;
+  if (explanation.type === 'search') return storyText(explanation, explanation.trace.violation ?? violation, seed);
+  const { story } = explanation;
   const members = story.reduce((max, { member, event }) => Math.max(max, member, 'to' in event ? event.to : 0), 1);
   const run = { story, members, maxMoments: MAX_SCHEDULE_MOMENTS, violation, history: [], faultTimes: [] };
   const note = '  a hand-written schedule, which is not shrunk; routine messages are left out';
   return [violationHeading(violation, seed), note, '', drawRun(run)].join('\n');
 }
 
-function detailLines({ bug, violation }: Tally): string[] {
-  const directed = bug.caughtBy.type === 'directed' ? [`    directed: ${bug.caughtBy.why}`] : [];
-  const broken = violation === null ? [] : [`    ◀ ${violation.rule}: ${violation.sentence}`];
-  return [`    ${bug.breaks}`, ...directed, ...broken];
+function formatDetails({ bug, violation }: Tally): string[] {
+  const reasonLines = bug.caughtBy.type === 'directed' ? [`    directed: ${bug.caughtBy.why}`] : [];
+  const violationLines = violation === null ? [] : [`    ◀ ${violation.rule}: ${violation.sentence}`];
+  return [`    ${bug.breaks}`, ...reasonLines, ...violationLines];
 }
 
 interface Score {
   readonly bugs: number;
-  /** Bugs in the port of the original tutorial, which the general campaign does not test. */
+  /** Number of bugs in the port of the original tutorial code, which the general random search does not test. */
   readonly ofSeed: number;
   readonly caught: number;
   readonly byGeneral: number;
@@ -122,15 +127,15 @@ function computeScore(tallies: readonly Tally[]): Score {
   };
 }
 
-function scoreText(tallies: readonly Tally[]): string {
+function formatScore(tallies: readonly Tally[]): string {
   const { bugs, caught, ofSeed, byGeneral, notTried } = computeScore(tallies);
-  const percent = (count: number, of: number): string => `${Math.round((count / of) * 100)} %`;
+  const percent = (count: number, total: number): string => `${Math.round((count / total) * 100)} %`;
   const unfinished = notTried === 0 ? '' : `; ${notTried} incomplete`;
-  const general = `the general campaign caught ${byGeneral} of the ${bugs - ofSeed} in production code (${percent(byGeneral, bugs - ofSeed)})`;
-  return `${caught} of ${bugs} caught (${percent(caught, bugs)}); ${general}${unfinished}`;
+  const generalScore = `the general campaign caught ${byGeneral} of the ${bugs - ofSeed} in production code (${percent(byGeneral, bugs - ofSeed)})`;
+  return `${caught} of ${bugs} caught (${percent(caught, bugs)}); ${generalScore}${unfinished}`;
 }
 
-function caughtText(tally: Tally): string {
+function formatCaught(tally: Tally): string {
   if (tally.tried === 0) return 'not tried';
   if (isCaught(tally)) return 'yes';
   return tally.caught === 0 ? 'NO' : `${tally.caught} of ${tally.starts}`;

@@ -2,14 +2,14 @@ import type { StoryStep } from '@polder/core/simulation';
 import { expect, test } from 'vitest';
 import { startPolder } from '../../processes.test-support.ts';
 
-async function zoo(...args: string[]): Promise<string> {
+async function runZoo(...args: string[]): Promise<string> {
   const run = startPolder(['zoo', '--bug', ...args]);
   expect(await run.closed, run.err).toBe(0);
   return run.out.replace(/\s+/g, ' ');
 }
 
-test('the story of r1-commits-by-counting has the phases of Figure 8 in order', async () => {
-  const moments = (await zoo('r1-commits-by-counting')).split(/ [\d.]+ ms /);
+test('the report for r1-commits-by-counting has the phases of Figure 8 of the Raft paper, in order', async () => {
+  const steps = (await runZoo('r1-commits-by-counting')).split(/ [\d.]+ ms /);
   const phases = [
     /^Member 1 receives voteReply .*becomes the leader of term 1/,
     /^Member 2 receives append {entries: \[2: put k .*term: 1,.*log length from 1 to 2/,
@@ -23,7 +23,7 @@ test('the story of r1-commits-by-counting has the phases of Figure 8 in order', 
     /^Member 5 receives voteReply .*becomes the leader of term 4/,
     /^This violates the invariant "Leader Completeness"/,
   ];
-  for (const moment of moments) if (phases[0]?.test(moment)) phases.shift();
+  for (const step of steps) if (phases[0]?.test(step)) phases.shift();
   expect(phases).toEqual([]);
 });
 
@@ -37,13 +37,13 @@ test.each([
     /Member 2 receives voteReply [^.]*, sent [\d.]+ ms earlier/,
   ],
 ])('explains a bug that %s catches', async (_, bug, pattern) => {
-  const out = await zoo(bug, '--shrink-for', '1s');
+  const out = await runZoo(bug, '--shrink-for', '1s');
   expect(out).toMatch(/Seed \d+ violates the invariant ".+":.*What happened.*This violates/);
   expect(out).toMatch(pattern);
 });
 
 test('--json has the seed and the story', async () => {
-  const [row] = JSON.parse(await zoo('b8-joins-nobody', '--json')).bugs;
+  const [row] = JSON.parse(await runZoo('b8-joins-nobody', '--json')).bugs;
   expect(row).toMatchObject({ caught: true, seed: 1 });
   expect((row.story as StoryStep[]).at(-1)?.event).toMatchObject({ type: 'violation', sentence: row.violation });
 });

@@ -6,15 +6,15 @@ import type { Terminal } from '../../terminal.ts';
 import { plural } from '../duration.ts';
 import { formatShrinkProgress } from '../hunt/findings.ts';
 import { ProgressLine } from '../progress-line.ts';
-import type { Explained } from '../threads/jobs.ts';
+import type { BugExplanation } from '../threads/jobs.ts';
 import { Interrupted, type WorkerThread, withThreads } from '../threads/worker-thread.ts';
-import { isCaught, type Tally, type Trial, tallyTrials, zooJson, zooStory, zooTable } from './zoo-text.ts';
+import { isCaught, type Tally, type Trial, tallyTrials, formatZooJson, formatZooStory, formatZooTable } from './zoo-text.ts';
 
 export interface ZooFlags {
   readonly bug?: string;
   readonly seeds: number;
   readonly trials: number;
-  /** The wall-clock time limit for shrinking the run of `bug`, in milliseconds. */
+  /** The wall-clock time limit for shrinking the failing run when `--bug` is given, in milliseconds. */
   readonly shrinkFor: number;
   readonly threads?: number;
   readonly json?: boolean;
@@ -37,16 +37,16 @@ export async function zoo(flags: ZooFlags, terminal: Terminal, signal: AbortSign
       `Unknown bug "${flags.bug}". Use one of ${BUGS.map(({ id }) => id).join(', ')}.`,
     );
   }
-  const firstSeeds = Array.from({ length: flags.trials }, (_, start) => 1 + start * SEEDS_BETWEEN_TRIALS);
+  const firstSeeds = Array.from({ length: flags.trials }, (_, trial) => 1 + trial * SEEDS_BETWEEN_TRIALS);
   const tasks = bugs.flatMap(({ id }) => firstSeeds.map((from): Task => ({ bug: id, from })));
-  const count = Math.min(flags.threads ?? availableParallelism(), tasks.length);
-  const trials = await withThreads(count, signal, (threads) => runTrials(tasks, flags.seeds, threads, terminal));
+  const threadCount = Math.min(flags.threads ?? availableParallelism(), tasks.length);
+  const trials = await withThreads(threadCount, signal, (threads) => runTrials(tasks, flags.seeds, threads, terminal));
   const tallies = bugs.map((bug) => tallyTrials(bug, trials.get(bug.id) ?? [], firstSeeds.length));
-  if (flags.json !== true) terminal.data(zooTable(tallies));
-  const single = flags.bug === undefined ? undefined : tallies[0];
-  const explained = single === undefined ? null : await explain(single, flags.shrinkFor, terminal, signal);
-  if (flags.json === true) terminal.data(zooJson(tallies, explained));
-  else if (single !== undefined && explained !== null) terminal.data(`\n${zooStory(single, explained)}`);
+  if (flags.json !== true) terminal.data(formatZooTable(tallies));
+  const singleTally = flags.bug === undefined ? undefined : tallies[0];
+  const explanation = singleTally === undefined ? null : await explain(singleTally, flags.shrinkFor, terminal, signal);
+  if (flags.json === true) terminal.data(formatZooJson(tallies, explanation));
+  else if (singleTally !== undefined && explanation !== null) terminal.data(`\n${formatZooStory(singleTally, explanation)}`);
   return tallies.every(isCaught) ? ExitCode.ok : ExitCode.failure;
 }
 
@@ -56,7 +56,7 @@ async function explain(
   forMs: number,
   terminal: Terminal,
   signal: AbortSignal,
-): Promise<Explained | null> {
+): Promise<BugExplanation | null> {
   if (seed === null || signal.aborted) return null;
   let progress = `running seed ${seed} again`;
   const line = new ProgressLine(terminal, () => progress);
@@ -82,23 +82,23 @@ async function runTrials(
   terminal: Terminal,
 ): Promise<ReadonlyMap<string, readonly Trial[]>> {
   const trials = new Map<string, Trial[]>();
-  const running = new Map<WorkerThread, string>();
-  const waiting = [...tasks];
-  let done = 0;
+  const statusByThread = new Map<WorkerThread, string>();
+  const pendingTasks = [...tasks];
+  let completedCount = 0;
   const line = new ProgressLine(terminal, () => {
-    return [`${done} of ${plural(tasks.length, 'trial')}`, ...running.values()].join('  ');
+    return [`${completedCount} of ${plural(tasks.length, 'trial')}`, ...statusByThread.values()].join('  ');
   });
   const runOnThread = async (thread: WorkerThread): Promise<void> => {
-    for (let task = waiting.shift(); task !== undefined; task = waiting.shift()) {
+    for (let task = pendingTasks.shift(); task !== undefined; task = pendingTasks.shift()) {
       const { bug, from } = task;
-      running.set(thread, bug);
+      statusByThread.set(thread, bug);
       const trial = await thread.run<'detect'>({ type: 'detect', bug, from, seeds }, ({ tried }) => {
-        running.set(thread, `${bug}: seed ${tried} of ${seeds}`);
+        statusByThread.set(thread, `${bug}: seed ${tried} of ${seeds}`);
       });
       trials.set(bug, [...(trials.get(bug) ?? []), trial]);
-      done++;
+      completedCount++;
     }
-    running.delete(thread);
+    statusByThread.delete(thread);
   };
   try {
     await Promise.all(threads.map(runOnThread));
