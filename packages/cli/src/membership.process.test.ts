@@ -33,7 +33,7 @@ const joiners: ChildProcess[] = [];
 beforeAll(async () => {
   directory = temporaryDirectory();
   data = join(directory, 'data');
-  cluster = await up('--members', '1');
+  cluster = await startCluster('--members', '1');
 });
 
 afterAll(async () => {
@@ -45,7 +45,7 @@ function environment(): NodeJS.ProcessEnv {
   return { ...process.env, XDG_STATE_HOME: join(directory, 'state'), ETCDCTL_API: '3', NO_COLOR: '1' };
 }
 
-async function up(...flags: string[]): Promise<ChildProcess> {
+async function startCluster(...flags: string[]): Promise<ChildProcess> {
   const child = spawn(process.execPath, [COMMAND, 'up', '--base-port=0', '--data', data, ...flags], {
     env: environment(),
     stdio: ['pipe', 'pipe', 'pipe'],
@@ -68,7 +68,7 @@ async function stop(child: ChildProcess): Promise<void> {
 }
 
 /** Runs the command in this process, and returns its stdout. */
-async function polder(...words: string[]): Promise<string> {
+async function polder(...args: string[]): Promise<string> {
   const out: string[] = [];
   const errorLines: string[] = [];
   const terminal = {
@@ -77,41 +77,41 @@ async function polder(...words: string[]): Promise<string> {
     progress: (text: string) => void errorLines.push(text),
     style: (_: unknown, text: string) => text,
   };
-  const code = await runProgram(words, terminal);
-  if (code !== 0) throw new Error(`polder ${words.join(' ')} ended with ${code}: ${errorLines.join('\n')}`);
+  const code = await runProgram(args, terminal);
+  if (code !== 0) throw new Error(`polder ${args.join(' ')} ended with ${code}: ${errorLines.join('\n')}`);
   return out.join('\n');
 }
 
-const member = (...words: string[]): Promise<string> => polder('member', ...words, '--data', data);
+const runMemberCommand = (...args: string[]): Promise<string> => polder('member', ...args, '--data', data);
 
-function file(): ClusterFile {
-  const found = readClusterFile(data);
-  if (found === null) throw new Error('the cluster has a file');
-  return found;
+function readCluster(): ClusterFile {
+  const clusterFile = readClusterFile(data);
+  if (clusterFile === null) throw new Error('the cluster has a file');
+  return clusterFile;
 }
 
-const names = (): string[] => file().members.map(({ name }) => name);
+const names = (): string[] => readCluster().members.map(({ name }) => name);
 const endpoints = (): string =>
-  file()
+  readCluster()
     .members.map(({ clientHost, clientPort }) => `${clientHost}:${clientPort}`)
     .join();
 
 function findPid(name: string): number {
-  const pid = file().members.find((each) => each.name === name)?.pid;
+  const pid = readCluster().members.find((each) => each.name === name)?.pid;
   if (typeof pid !== 'number') throw new Error(`${name} runs`);
   return pid;
 }
 
 async function listMembers(): Promise<{ name: string; id: string; isLearner: boolean }[]> {
-  return (JSON.parse(await member('list', '--json')) as { members: { name: string; id: string; isLearner: boolean }[] })
+  return (JSON.parse(await runMemberCommand('list', '--json')) as { members: { name: string; id: string; isLearner: boolean }[] })
     .members;
 }
 
 async function nextMemberId(): Promise<number> {
-  const [first] = file().members;
+  const [first] = readCluster().members;
   if (first === undefined) throw new Error('the cluster has members');
-  let status = await fetchStatus(clientUrl(file(), first));
-  while (status === null) status = await fetchStatus(clientUrl(file(), first));
+  let status = await fetchStatus(clientUrl(readCluster(), first));
+  while (status === null) status = await fetchStatus(clientUrl(readCluster(), first));
   return status.configuration.nextMember;
 }
 
@@ -122,8 +122,8 @@ async function startJoiner(
 ): Promise<{ child: ChildProcess; peerUrl: string; ended: Promise<unknown[]> }> {
   const clientPort = await freePort();
   const { id, peerPort } = reserved ?? { id: await nextMemberId(), peerPort: await freePort() };
-  const self = `${name}=${id}@127.0.0.1:${peerPort}/127.0.0.1:${clientPort}`;
-  const flags = ['--name', name, '--cluster', file().cluster, '--members', self, '--data', join(directory, name)];
+  const ownEntry = `${name}=${id}@127.0.0.1:${peerPort}/127.0.0.1:${clientPort}`;
+  const flags = ['--name', name, '--cluster', readCluster().cluster, '--members', ownEntry, '--data', join(directory, name)];
   const child = spawn(process.execPath, [COMMAND, 'serve', '--join', '--log-level', 'error', ...flags], {
     env: environment(),
     stdio: ['ignore', 'ignore', 'pipe'],
@@ -138,14 +138,14 @@ describe('membership of a cluster of processes', () => {
     const load = new SteadyLoad(data);
     load.start();
     onTestFinished(() => load.stop());
-    for (let size = 2; size <= 5; size++) await member('add', `m${size}`);
+    for (let size = 2; size <= 5; size++) await runMemberCommand('add', `m${size}`);
     expect(names()).toEqual(['m1', 'm2', 'm3', 'm4', 'm5']);
     expect((await listMembers()).filter(({ isLearner }) => isLearner)).toEqual([]);
     // Replacing a dead member must work, too.
     process.kill(findPid('m5'), 'SIGKILL');
-    for (let old = 1; old <= 5; old++) await member('replace', `m${old}`);
+    for (let oldId = 1; oldId <= 5; oldId++) await runMemberCommand('replace', `m${oldId}`);
     expect(names()).toEqual(['m6', 'm7', 'm8', 'm9', 'm10']);
-    for (const name of ['m10', 'm8', 'm6', 'm7']) await member('remove', name);
+    for (const name of ['m10', 'm8', 'm6', 'm7']) await runMemberCommand('remove', name);
     await load.end();
     expect(names()).toEqual(['m9']);
     const verdict = checkHistory(load.recorder.events, { read: 100, write: 100, cas: 0 });
@@ -158,29 +158,29 @@ describe('membership of a cluster of processes', () => {
 
   it('reuses a name with a new ID, resumes an interrupted command, and survives a restart of "polder up"', async () => {
     // Simulates an interrupted run of the command.
-    await sendControlRequest({ directory: data, file: file() }, { type: 'join', id: 11 }, 'm1');
+    await sendControlRequest({ directory: data, file: readCluster() }, { type: 'join', id: 11 }, 'm1');
     const pidBefore = findPid('m1');
-    const added = JSON.parse(await member('add', 'm1', '--learner', '--json')) as { id: number; isLearner: boolean };
+    const added = JSON.parse(await runMemberCommand('add', 'm1', '--learner', '--json')) as { id: number; isLearner: boolean };
     expect(added).toMatchObject({ id: 11, isLearner: true });
     expect(findPid('m1')).toBe(pidBefore);
     await stop(cluster);
-    cluster = await up();
+    cluster = await startCluster();
     expect((await listMembers()).map(({ name, isLearner }) => [name, isLearner])).toEqual([
       ['m9', false],
       ['m1', true],
     ]);
-    await member('promote', 'm1');
+    await runMemberCommand('promote', 'm1');
     expect(await polder('transfer', 'm1', '--data', data)).toBe('m1 leads');
-    await member('remove', 'm1');
+    await runMemberCommand('remove', 'm1');
     expect(names()).toEqual(['m9']);
   });
 
   it('adds a manually started member, which exits with code 4 after its removal', async () => {
-    const { peerUrl, ended } = await startJoiner('own');
+    const { peerUrl, ended: exit } = await startJoiner('own');
     await polder('member', 'add', '--endpoints', endpoints(), '--peer-url', peerUrl);
     expect((await listMembers()).map(({ name }) => name)).toEqual(['m9', 'own']);
     await polder('member', 'remove', 'own', '--endpoints', endpoints());
-    expect((await ended)[0]).toBe(4);
+    expect((await exit)[0]).toBe(4);
   });
 
   it('adds a member before it runs, and explains how to start it', async () => {
@@ -188,16 +188,16 @@ describe('membership of a cluster of processes', () => {
     const id = await nextMemberId();
     const add = ['member', 'add', 'late', '--endpoints', endpoints(), '--peer-url', `http://127.0.0.1:${peerPort}`];
     expect(await polder(...add)).toBe(`number ${id}  not started  peers http://127.0.0.1:${peerPort}`);
-    const { ended } = await startJoiner('late', { id, peerPort });
+    const { ended: exit } = await startJoiner('late', { id, peerPort });
     expect(await polder(...add)).toMatch(new RegExp(`^late  number ${id}  voter`));
     await polder('member', 'remove', 'late', '--endpoints', endpoints());
-    expect((await ended)[0]).toBe(4);
+    expect((await exit)[0]).toBe(4);
   });
 
   it.runIf(hasEtcdctl)('etcdctl adds both a running member and one that starts later', async () => {
-    const etcdctl = async (...words: string[]): Promise<string> =>
+    const etcdctl = async (...args: string[]): Promise<string> =>
       (
-        await run('etcdctl', [`--endpoints=${endpoints()}`, ...ETCDCTL_TIMEOUT_FLAGS, ...words], { env: environment() })
+        await run('etcdctl', [`--endpoints=${endpoints()}`, ...ETCDCTL_TIMEOUT_FLAGS, ...args], { env: environment() })
       ).stdout.trim();
     const peerPort = await freePort();
     const lateUrl = `http://127.0.0.1:${peerPort}`;
@@ -210,7 +210,7 @@ describe('membership of a cluster of processes', () => {
     await expect.poll(findLateMember).toMatch(/, started, late2, .*, false$/);
     await etcdctl('member', 'remove', (await findLateMember()).split(',')[0] ?? '');
 
-    const { peerUrl, ended } = await startJoiner('etcd');
+    const { peerUrl, ended: exit } = await startJoiner('etcd');
     expect(await etcdctl('member', 'add', 'etcd', '--learner', `--peer-urls=${peerUrl}`)).toContain('added to cluster');
     const line = (await etcdctl('member', 'list')).split('\n').find((each) => each.includes(peerUrl)) ?? '';
     expect(line).toMatch(/, started, etcd, .*, true$/);
@@ -218,7 +218,7 @@ describe('membership of a cluster of processes', () => {
     await expect.poll(() => etcdctl('member', 'promote', id).catch(String)).toContain('promoted');
     expect(await etcdctl('move-leader', id)).toContain('Leadership transferred');
     expect(await etcdctl('member', 'remove', id)).toContain('removed from cluster');
-    expect((await ended)[0]).toBe(4);
+    expect((await exit)[0]).toBe(4);
     expect((await etcdctl('member', 'list')).split('\n')).toHaveLength(1);
   });
 });

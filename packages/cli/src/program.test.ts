@@ -120,10 +120,10 @@ test('check exits with 0 for a linearizable history, and with 1 for a violation'
   const event = (index: number, type: string, f: string, value: unknown) =>
     JSON.stringify({ index, process: 0, type, f, key: 'k', value, time: index });
   const path = join(directory, 'history.jsonl');
-  const written = [event(0, 'invoke', 'write', 'a'), event(1, 'ok', 'write', 'a'), event(2, 'invoke', 'read', null)];
-  writeFileSync(path, [...written, event(3, 'ok', 'read', 'a')].join('\n'));
+  const historyPrefix = [event(0, 'invoke', 'write', 'a'), event(1, 'ok', 'write', 'a'), event(2, 'invoke', 'read', null)];
+  writeFileSync(path, [...historyPrefix, event(3, 'ok', 'read', 'a')].join('\n'));
   expect((await run('check', path)).code).toBe(0);
-  writeFileSync(path, [...written, event(3, 'ok', 'read', null)].join('\n'));
+  writeFileSync(path, [...historyPrefix, event(3, 'ok', 'read', null)].join('\n'));
   const { code, out } = await run('check', path);
   expect(code).toBe(1);
   expect(out).toContain('NOT linearizable');
@@ -143,9 +143,9 @@ test('the command runs when Node’s compile cache is not writable', async () =>
 });
 
 test('an old version of Node gets a clear error', async () => {
-  const older = 'import m from "node:module"; m.enableCompileCache = undefined; m.syncBuiltinESMExports()';
-  const started = promisify(execFile)(process.execPath, ['--import', `data:text/javascript,${older}`, PROGRAM]);
-  await expect(started).rejects.toMatchObject({ code: 1, stderr: expect.stringMatching(/^polder needs Node 22/) });
+  const oldNodeShim = 'import m from "node:module"; m.enableCompileCache = undefined; m.syncBuiltinESMExports()';
+  const execution = promisify(execFile)(process.execPath, ['--import', `data:text/javascript,${oldNodeShim}`, PROGRAM]);
+  await expect(execution).rejects.toMatchObject({ code: 1, stderr: expect.stringMatching(/^polder needs Node 22/) });
 });
 
 test('--version prints the version', async () => {

@@ -48,7 +48,7 @@ class Deployment {
     return deployment;
   }
 
-  /** The worker ends when the store closes. If it fails before, the unhandled rejection fails the test. */
+  /** The worker ends when the store closes. If it fails earlier, the unhandled rejection fails the test. */
   startWorker(): void {
     void this.#queue.work(({ value }) => this.done.add(value.number), { concurrency: 16 });
   }

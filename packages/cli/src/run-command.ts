@@ -50,7 +50,7 @@ function formatUsage(program: Command, args: readonly string[]): string {
   return `Usage: ${name} ${path.at(-1)?.usage()}. For the options, run: ${name} --help`;
 }
 
-function version(): string {
+function readVersion(): string {
   const file = readFileSync(new URL('../package.json', import.meta.url), 'utf8');
   return (JSON.parse(file) as { version: string }).version;
 }
@@ -68,7 +68,7 @@ export async function newProgram(
   const program = new Command('polder')
     .description('A replicated key-value store, and tools to test distributed systems')
     .configureHelp(HELP_LAYOUT)
-    .version(version())
+    .version(readVersion())
     .addHelpText('after', EXAMPLES_HELP)
     .addHelpText('after', EXIT_CODE_HELP)
     .exitOverride()

@@ -1,7 +1,7 @@
 /** Injects the faults of a script into real members and into the processes of a workload, under load. */
 import type { HistoryEvent } from '@polder/core/checkers';
 import { CommandError, ExitCode } from '../exit-code.ts';
-import { formatDuration, plural } from '../simulate/duration.ts';
+import { formatDuration, pluralize } from '../simulate/duration.ts';
 import { ProgressLine } from '../simulate/progress-line.ts';
 import type { Terminal } from '../terminal.ts';
 import { ChaosCluster } from './chaos-cluster.ts';
@@ -224,11 +224,11 @@ export class ChaosRun {
   #formatProgress(): string {
     const { script, forMs } = this.#options;
     const faultCount = countFaults({ faults: this.#injectedFaults });
-    const operations = plural(this.#load.successes, 'operation');
+    const operations = pluralize(this.#load.successes, 'operation');
     const { now } = this.#timeline;
     if (forMs !== undefined)
-      return `${now} of ${formatDuration(forMs)}: ${plural(faultCount, 'fault')}, ${operations} done`;
-    return `${now}: ${faultCount} of ${plural(countFaults(script), 'fault')}, ${operations} done`;
+      return `${now} of ${formatDuration(forMs)}: ${pluralize(faultCount, 'fault')}, ${operations} done`;
+    return `${now}: ${faultCount} of ${pluralize(countFaults(script), 'fault')}, ${operations} done`;
   }
 
   #log(text: string): void {

@@ -3,7 +3,7 @@ import { randomInt } from 'node:crypto';
 import { basename, join } from 'node:path';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { polderCommand, shellWord } from '../shell-word.ts';
-import { formatDuration, plural } from '../simulate/duration.ts';
+import { formatDuration, pluralize } from '../simulate/duration.ts';
 import type { Terminal } from '../terminal.ts';
 import { ChaosRun, type Load, type LoadContext } from './chaos-run.ts';
 import { countFaults, type FaultScript, DEFAULT_MEMBER_COUNT, readScript } from './fault-script.ts';
@@ -46,10 +46,10 @@ export async function chaos(
   const source = path ?? `seed ${seed}`;
   const plan =
     flags.for === undefined
-      ? `${plural(countFaults(script), 'fault')} of ${source} in ${seconds} s`
+      ? `${pluralize(countFaults(script), 'fault')} of ${source} in ${seconds} s`
       : `Faults of ${source} for ${formatDuration(flags.for)}`;
   const processes = workload === null ? '' : ` and the processes of ${workload.name}`;
-  terminal.progress(`${plan}, on ${plural(script.members, 'member')}${processes}. Ctrl-C ends the run.`);
+  terminal.progress(`${plan}, on ${pluralize(script.members, 'member')}${processes}. Ctrl-C ends the run.`);
   const load = (context: LoadContext): Load =>
     workload === null ? new RegisterLoad(context) : new WorkloadRunner(workload, context);
   const options = { script, slowdown, forMs: flags.for, directory: files.members, load };

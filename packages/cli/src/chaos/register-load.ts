@@ -4,7 +4,7 @@
  */
 import { join } from 'node:path';
 import { messageOf } from '../exit-code.ts';
-import { plural } from '../simulate/duration.ts';
+import { pluralize } from '../simulate/duration.ts';
 import type { ChaosCluster } from './chaos-cluster.ts';
 import type { ChaosMember } from './chaos-member.ts';
 import type { Load, LoadContext, LoadResult } from './chaos-run.ts';
@@ -78,7 +78,7 @@ export class RegisterLoad implements Load {
   async #readBack(clients: Clients): Promise<void> {
     const { signal, failures, say } = this.#context;
     if (signal.aborted) return;
-    say(`reading ${plural(clients.keys.size, 'key')}`);
+    say(`reading ${pluralize(clients.keys.size, 'key')}`);
     try {
       const lostWrites = await clients.lostWrites();
       failures.push(...lostWrites.map((each) => `an acknowledged write is lost: ${each}`));

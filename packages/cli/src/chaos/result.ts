@@ -1,7 +1,7 @@
 /** Checks a run of `polder chaos`, and formats the result. */
 import { checkLinearizable, type Verdict } from '@polder/core/checkers';
 import { ExitCode } from '../exit-code.ts';
-import { grouped, plural } from '../simulate/duration.ts';
+import { formatCount, pluralize } from '../simulate/duration.ts';
 import type { ChaosRecord, LoadResult } from './chaos-run.ts';
 import { isRepairStep } from './fault-script.ts';
 import { formatCounts, formatResult, hasEnoughSuccesses } from './verdict.ts';
@@ -53,7 +53,7 @@ function checkLoad(load: LoadResult): LoadVerdict {
     lines: [
       ...formatCounts(verdict),
       formatResult(verdict),
-      `watches at each member: received ${plural(revisions, 'revision')}`,
+      `watches at each member: received ${pluralize(revisions, 'revision')}`,
     ],
     json: { revisions, enough, history: result, operations, violation },
   };
@@ -67,10 +67,10 @@ export function toExitCode({ failures, load, interrupted }: ChaosResult): ExitCo
 export function formatResultText(result: ChaosResult): string {
   const { faults, leftOut, failures, load } = result;
   const total = Object.values(faults).reduce((sum, count) => sum + count, 0);
-  const list = Object.entries(faults).map(([type, count]) => `${type} ${grouped(count)}`);
+  const list = Object.entries(faults).map(([type, count]) => `${type} ${formatCount(count)}`);
   return [
-    `${formatHeadline(result)} after ${plural(total, 'fault')}${total === 0 ? '' : `: ${list.join(', ')}`}`,
-    ...Object.entries(leftOut).map(([reason, count]) => `  skipped ${grouped(count)} ${reason}`),
+    `${formatHeadline(result)} after ${pluralize(total, 'fault')}${total === 0 ? '' : `: ${list.join(', ')}`}`,
+    ...Object.entries(leftOut).map(([reason, count]) => `  skipped ${formatCount(count)} ${reason}`),
     ...[...load.lines, ...failures].map((line) => `  ${line}`),
   ].join('\n');
 }

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { history } from './history.test-support.ts';
 import { buildReport, reportText } from './report.ts';
 import type { RunOptions, RunOutcome } from './test-run.ts';
-import { percentiles } from './workloads/workload.ts';
+import { computePercentiles } from './workloads/workload.ts';
 
 const options: RunOptions = {
   workload: 'echo',
@@ -73,8 +73,8 @@ test('messages per operation ignore the final reads', () => {
 });
 
 test('percentiles use the nearest rank', () => {
-  expect(percentiles([])).toBeNull();
-  expect(percentiles([3])).toEqual({ median: 3, p95: 3, p99: 3, max: 3 });
+  expect(computePercentiles([])).toBeNull();
+  expect(computePercentiles([3])).toEqual({ median: 3, p95: 3, p99: 3, max: 3 });
   const hundred = Array.from({ length: 100 }, (_, index) => 100 - index);
-  expect(percentiles(hundred)).toEqual({ median: 50, p95: 95, p99: 99, max: 100 });
+  expect(computePercentiles(hundred)).toEqual({ median: 50, p95: 95, p99: 99, max: 100 });
 });

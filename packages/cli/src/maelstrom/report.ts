@@ -2,7 +2,7 @@
 import { formatTable } from '../terminal.ts';
 import { errorName } from './protocol.ts';
 import type { RunOptions, RunOutcome } from './test-run.ts';
-import { type Operation, type Percentiles, percentiles } from './workloads/workload.ts';
+import { type Operation, type Percentiles, computePercentiles } from './workloads/workload.ts';
 
 export interface OperationStatistics {
   readonly ok: number;
@@ -98,7 +98,7 @@ function computeAvailability(history: readonly Operation[]): number | null {
 function computeStatistics(operations: readonly Operation[]): OperationStatistics {
   const count = (outcome: Operation['outcome']): number => operations.filter((one) => one.outcome === outcome).length;
   const successful = operations.filter(({ outcome }) => outcome === 'ok');
-  const latencyMs = percentiles(successful.map(({ invokedMs, completedMs }) => completedMs - invokedMs));
+  const latencyMs = computePercentiles(successful.map(({ invokedMs, completedMs }) => completedMs - invokedMs));
   return { ok: count('ok'), fail: count('fail'), info: count('info'), latencyMs };
 }
 

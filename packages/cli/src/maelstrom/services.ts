@@ -105,7 +105,7 @@ export class SequentialKeyValue implements Service {
   readonly #stream: SeededStream;
   readonly #versions = new Map<string, Version[]>();
   readonly #lastSeenVersions = new Map<string, number>();
-  #latest = 0;
+  #latestVersion = 0;
 
   constructor(stream: SeededStream) {
     this.#stream = stream;
@@ -114,31 +114,32 @@ export class SequentialKeyValue implements Service {
   handle(client: string, request: Body): Body {
     const key = canonicalKey(request);
     if (key === null) return NO_KEY;
-    const oldest = Math.max(this.#lastSeenVersions.get(client) ?? 0, this.#latest - PAST_VERSIONS);
-    const version = oldest + this.#stream.below(this.#latest - oldest + 1);
-    const past = this.#readAt(key, version);
-    const inPast = applyToKey(past, request);
-    if (isUnchanged(past, inPast.cell)) {
+    const oldestVersion = Math.max(this.#lastSeenVersions.get(client) ?? 0, this.#latestVersion - PAST_VERSIONS);
+    const version = oldestVersion + this.#stream.below(this.#latestVersion - oldestVersion + 1);
+    const pastCell = this.#readAt(key, version);
+    const pastResult = applyToKey(pastCell, request);
+    if (isUnchanged(pastCell, pastResult.cell)) {
       this.#lastSeenVersions.set(client, version);
-      return inPast.reply;
+      return pastResult.reply;
     }
-    const present = this.#readAt(key, this.#latest);
-    const inPresent = applyToKey(present, request);
-    if (!isUnchanged(present, inPresent.cell)) this.#change(key, inPresent.cell);
-    this.#lastSeenVersions.set(client, this.#latest);
-    return inPresent.reply;
+    const latestCell = this.#readAt(key, this.#latestVersion);
+    const latestResult = applyToKey(latestCell, request);
+    if (!isUnchanged(latestCell, latestResult.cell)) this.#appendVersion(key, latestResult.cell);
+    this.#lastSeenVersions.set(client, this.#latestVersion);
+    return latestResult.reply;
   }
 
   #readAt(key: string, version: number): Cell {
     return this.#versions.get(key)?.findLast((entry) => entry.version <= version)?.cell;
   }
 
-  #change(key: string, cell: Cell): void {
-    this.#latest++;
+  #appendVersion(key: string, cell: Cell): void {
+    this.#latestVersion++;
     const versions = this.#versions.get(key) ?? [];
-    versions.push({ version: this.#latest, cell });
-    // Keeps the newest of the old versions, because the oldest allowed version may still need it.
-    while ((versions[1]?.version ?? Number.POSITIVE_INFINITY) <= this.#latest - PAST_VERSIONS) versions.shift();
+    versions.push({ version: this.#latestVersion, cell });
+    // Keeps the newest version that is outside the window, because a read at the start of the window may still return
+    // it.
+    while ((versions[1]?.version ?? Number.POSITIVE_INFINITY) <= this.#latestVersion - PAST_VERSIONS) versions.shift();
     this.#versions.set(key, versions);
   }
 }

@@ -96,7 +96,7 @@ export class TestRun {
   readonly #workload: Workload;
   readonly #nodes = new Map<string, NodeProcess>();
   readonly #faults: NodeFault[] = [];
-  readonly #stop = new AbortController();
+  readonly #stopController = new AbortController();
   readonly #startedMs = performance.now();
   #clientCount = 0;
   #mainOperations = 0;
@@ -116,34 +116,34 @@ export class TestRun {
     this.#recorder = new Recorder(() => this.#nowMs(), hooks.onOperation);
     const stream = new SeededStream(options.seed, StreamPurpose.operations);
     this.#workload = createWorkload(options.workload, { ...options, stream });
-    if (hooks.interrupt.aborted) this.#stop.abort();
-    hooks.interrupt.addEventListener('abort', () => this.#stop.abort());
+    if (hooks.interrupt.aborted) this.#stopController.abort();
+    hooks.interrupt.addEventListener('abort', () => this.#stopController.abort());
   }
 
   async run(): Promise<RunOutcome> {
-    const endNow = (): void => {
+    const killNodes = (): void => {
       for (const node of this.#nodes.values()) node.endNow();
     };
     // Kills the nodes even if this process crashes.
-    process.once('exit', endNow);
+    process.once('exit', killNodes);
     try {
       this.#startServices();
       for (const id of this.#nodeIds) this.#startNode(id);
-      await this.#work();
-      return this.#outcome();
+      await this.#runPhases();
+      return this.#buildOutcome();
     } finally {
       this.#network.close();
       await Promise.all([...this.#nodes.values()].map((node) => node.end()));
-      process.off('exit', endNow);
+      process.off('exit', killNodes);
     }
   }
 
-  async #work(): Promise<void> {
-    const control = this.#connect(INIT_TIMEOUT_MS);
-    const stopped = onceAborted(this.#stop.signal);
-    const ready = await Promise.race([this.#prepare(control), stopped.then(() => false)]);
-    control.close();
-    if (!ready) return;
+  async #runPhases(): Promise<void> {
+    const setupClient = this.#connect(INIT_TIMEOUT_MS);
+    const stopped = onceAborted(this.#stopController.signal);
+    const isReady = await Promise.race([this.#prepare(setupClient), stopped.then(() => false)]);
+    setupClient.close();
+    if (!isReady) return;
     const { concurrency, timeoutMs } = this.#options;
     this.#hooks.progress(`${this.#nodeIds.length} nodes ready; ${concurrency} clients start`);
     const workers = new Workers({
@@ -157,29 +157,29 @@ export class TestRun {
     });
     // Fails all pending requests when the run is stopped, so that the code below does not wait for them.
     void stopped.then(() => workers.close());
-    await this.#mainPhase(workers);
+    await this.#runMainPhase(workers);
     await workers.idle();
     this.#mainOperations = this.#recorder.history.length;
-    if (this.#workload.final !== undefined) await this.#finalPhase(workers, this.#workload.final);
+    if (this.#workload.final !== undefined) await this.#runFinalPhase(workers, this.#workload.final);
     workers.close();
   }
 
   /** Initializes the nodes and the workload. Returns false if the run was stopped. */
-  async #prepare(control: RpcClient): Promise<boolean> {
-    const calls = new Map(this.#nodeIds.map((id) => [id, this.#createSetupCall(control, id)]));
+  async #prepare(setupClient: RpcClient): Promise<boolean> {
+    const calls = new Map(this.#nodeIds.map((id) => [id, this.#createSetupCall(setupClient, id)]));
     try {
       await Promise.all([...calls].map(([id, call]) => call({ type: 'init', node_id: id, node_ids: this.#nodeIds })));
       await this.#workload.setup?.(calls);
       return true;
     } catch (error) {
-      if (this.#stop.signal.aborted) return false;
+      if (this.#stopController.signal.aborted) return false;
       throw error;
     }
   }
 
   /** Returns the call function for initialization requests. An error during those is a failure of the node. */
-  #createSetupCall(control: RpcClient, id: string): Call {
-    const call = createCall(control, id);
+  #createSetupCall(setupClient: RpcClient, id: string): Call {
+    const call = createCall(setupClient, id);
     return async (request) => {
       try {
         return await call(request);
@@ -191,16 +191,16 @@ export class TestRun {
     };
   }
 
-  async #mainPhase(workers: Workers): Promise<void> {
+  async #runMainPhase(workers: Workers): Promise<void> {
     const { ratePerSecond, timeLimitMs, seed } = this.#options;
-    const { signal } = this.#stop;
-    const pace = new SeededStream(seed, StreamPurpose.pace);
+    const { signal } = this.#stopController;
+    const pacingStream = new SeededStream(seed, StreamPurpose.pace);
     const endMs = this.#nowMs() + timeLimitMs;
     const partitions = this.#runNemesis();
     let dueMs = this.#nowMs();
     while (!signal.aborted) {
       // As in Maelstrom, the delay between operations is uniform between 0 and twice the mean.
-      dueMs += (2_000 * pace.unit()) / ratePerSecond;
+      dueMs += (2_000 * pacingStream.unit()) / ratePerSecond;
       if (dueMs >= endMs) break;
       await this.#sleepUntil(dueMs);
       await workers.free();
@@ -217,17 +217,17 @@ export class TestRun {
     const apply = (partition: Partition | null, description: string): void => {
       if (partition === null) links.heal();
       else links.cut(partition.links);
-      this.#hooks.progress(`${this.#seconds()} ${description}`);
+      this.#hooks.progress(`${this.#formatElapsed()} ${description}`);
     };
     const steps = nemesis(this.#nodeIds, partitionIntervalMs, new SeededStream(seed, StreamPurpose.partitions));
-    await runScript(steps, { apply, forMs: timeLimitMs, signal: this.#stop.signal });
+    await runScript(steps, { apply, forMs: timeLimitMs, signal: this.#stopController.signal });
     links.heal();
   }
 
   /** Retries the final reads until the check passes or the time limit is reached. */
-  async #finalPhase(workers: Workers, final: NonNullable<Workload['final']>): Promise<void> {
+  async #runFinalPhase(workers: Workers, final: NonNullable<Workload['final']>): Promise<void> {
     const startedMs = this.#nowMs();
-    const { signal } = this.#stop;
+    const { signal } = this.#stopController;
     while (!signal.aborted) {
       this.#recorder.demoteFinals();
       await workers.runOnAll(final);
@@ -262,10 +262,10 @@ export class TestRun {
         // The client may have timed out and left. A late response to it is not a failure of the node.
         if (this.#network.has(message.dest) || isClient(message.dest)) this.#network.send(message, id);
         else {
-          const known = `${this.#nodeIds.join(', ')}, clients and services`;
+          const destinations = `${this.#nodeIds.join(', ')}, clients and services`;
           this.#failNode(
             id,
-            `sent ${message.body.type} to "${message.dest}", which does not exist; there are ${known}`,
+            `sent ${message.body.type} to "${message.dest}", which does not exist; there are ${destinations}`,
           );
         }
       },
@@ -287,17 +287,17 @@ export class TestRun {
 
   /** Records a failure of a node, and ends the run, because later results would mean little. */
   #failNode(node: string, problem: string): void {
-    if (this.#stop.signal.aborted) return;
+    if (this.#stopController.signal.aborted) return;
     this.#faults.push({ node, problem });
-    this.#stop.abort();
+    this.#stopController.abort();
   }
 
   async #sleepUntil(timeMs: number): Promise<void> {
     const waitMs = timeMs - this.#nowMs();
-    if (waitMs > 0) await delay(waitMs, undefined, { signal: this.#stop.signal }).catch(() => undefined);
+    if (waitMs > 0) await delay(waitMs, undefined, { signal: this.#stopController.signal }).catch(() => undefined);
   }
 
-  #outcome(): RunOutcome {
+  #buildOutcome(): RunOutcome {
     return {
       findings: this.#workload.check(this.#recorder.history),
       history: this.#recorder.history,
@@ -314,7 +314,7 @@ export class TestRun {
     return performance.now() - this.#startedMs;
   }
 
-  #seconds(): string {
+  #formatElapsed(): string {
     return `${(this.#nowMs() / 1000).toFixed(1)} s`;
   }
 }

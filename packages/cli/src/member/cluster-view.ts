@@ -10,7 +10,9 @@ import {
 import { unreachableError } from '../cluster/unreachable.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 
-/** The membership as the leader knows it, or else the member with the newest configuration. */
+/**
+ * The membership according to the leader or, without a leader, according to the member with the newest configuration.
+ */
 export interface ClusterView {
   readonly members: readonly ConfiguredMember[];
   readonly nextMember: number;
@@ -21,10 +23,10 @@ export interface ClusterView {
 
 export async function viewCluster(located: LocatedCluster): Promise<ClusterView> {
   const statuses = await Promise.all(located.members.map(({ url }) => fetchStatus(url, STATUS_TIMEOUT_MS, true)));
-  const known = statuses.filter((status) => status !== null && isMember(status)) as MemberStatus[];
-  const best = known.toSorted((a, b) => rank(b) - rank(a) || b.configuration.index - a.configuration.index)[0];
-  if (best === undefined) throw await unreachableError(located);
-  const { members, configuration, leader, commit } = best;
+  const memberStatuses = statuses.filter((status) => status !== null && isMember(status)) as MemberStatus[];
+  const bestStatus = memberStatuses.toSorted((a, b) => leaderRank(b) - leaderRank(a) || b.configuration.index - a.configuration.index)[0];
+  if (bestStatus === undefined) throw await unreachableError(located);
+  const { members, configuration, leader, commit } = bestStatus;
   if (members[0]?.clientUrl === undefined) {
     throw new CommandError(
       ExitCode.failure,
@@ -34,15 +36,15 @@ export async function viewCluster(located: LocatedCluster): Promise<ClusterView>
   return { members, nextMember: configuration.nextMember, leader, commit };
 }
 
-function rank(status: MemberStatus): number {
+function leaderRank(status: MemberStatus): number {
   return isLeader(status) ? 1 : 0;
 }
 
 export function findMember(view: ClusterView, name: string): ConfiguredMember {
   // A member that has not started yet has an ID, but no name.
   const displayName = (member: ConfiguredMember): string => member.name || String(member.id);
-  const found = view.members.find((member) => displayName(member) === name);
-  if (found !== undefined) return found;
+  const match = view.members.find((member) => displayName(member) === name);
+  if (match !== undefined) return match;
   const names = view.members.map(displayName).join(', ');
   throw new CommandError(ExitCode.failure, `There is no member "${name}". The members are ${names}.`);
 }

@@ -6,7 +6,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { runProgram } from '../program.ts';
 
 test('the suggested start command quotes the member’s name, which prevents shell injection', async () => {
-  const [peerPort, clientPort, free] = [await freePort(), await freePort(), await freePort()];
+  const [peerPort, clientPort, unusedPort] = [await freePort(), await freePort(), await freePort()];
   const member = await startMember({ name: 'm1', members: [{ name: 'm1', id: 1, peerPort, clientPort }] });
   let stderr = '';
   const terminal = {
@@ -15,20 +15,20 @@ test('the suggested start command quotes the member’s name, which prevents she
     progress: (text: string) => void (stderr += text),
     style: (_: unknown, text: string) => text,
   };
-  const add = ['member', 'add', "it's $(id)", '--learner', '--peer-url', `http://127.0.0.1:${free}`];
-  expect(await runProgram([...add, '--endpoints', member.clientUrl ?? ''], terminal)).toBe(0);
+  const addArgs = ['member', 'add', "it's $(id)", '--learner', '--peer-url', `http://127.0.0.1:${unusedPort}`];
+  expect(await runProgram([...addArgs, '--endpoints', member.clientUrl ?? ''], terminal)).toBe(0);
   await member.close();
   const name = "it'\\''s $(id)";
   expect(stderr).toContain(`polder serve --join --name '${name}' --cluster`);
-  expect(stderr).toContain(`--members '${name}=2@127.0.0.1:${free}/127.0.0.1:CLIENT_PORT'`);
+  expect(stderr).toContain(`--members '${name}=2@127.0.0.1:${unusedPort}/127.0.0.1:CLIENT_PORT'`);
 });
 
 test('a removal retries while an earlier change is in progress, until its own time limit', async () => {
   onTestFinished(closeMembers);
   const { leader, followers } = await startCluster({ transport: 'tcp', timing: STABLE_TIMING });
-  const change = vi.spyOn(PolderMember.prototype, 'changeMembership');
-  onTestFinished(() => change.mockRestore());
-  const blocked = {
+  const changeSpy = vi.spyOn(PolderMember.prototype, 'changeMembership');
+  onTestFinished(() => changeSpy.mockRestore());
+  const rejection = {
     type: 'refused',
     refusal: { code: 'ChangeUnderWay', outcome: 'notApplied', message: 'Try again.' },
   } as const;
@@ -39,10 +39,10 @@ test('a removal retries while an earlier change is in progress, until its own ti
       terminal,
     );
 
-  change.mockResolvedValue(blocked);
+  changeSpy.mockResolvedValue(rejection);
   expect(await remove('1')).toBe(1);
 
-  change.mockReset().mockResolvedValueOnce(blocked).mockResolvedValueOnce(blocked);
+  changeSpy.mockReset().mockResolvedValueOnce(rejection).mockResolvedValueOnce(rejection);
   expect(await remove('200000')).toBe(0);
   expect(await followers[0].stopped).toMatchObject({ code: 'Removed' });
 });
@@ -55,13 +55,13 @@ test('a promotion succeeds even if one attempt times out after the change was pr
     startMember({ name: 'new', members: [{ name: 'new', id, peerPort }], join: true, timing: STABLE_TIMING }),
   );
   await leader.membership.add({ name: 'new', peerHost: '127.0.0.1', peerPort });
-  const change = vi.spyOn(PolderMember.prototype, 'changeMembership').mockImplementationOnce(async () => {
+  const changeSpy = vi.spyOn(PolderMember.prototype, 'changeMembership').mockImplementationOnce(async () => {
     await leader.membership.promote('new', { timeoutMs: 60_000 });
     return { type: 'refused', refusal: { code: 'Timeout', outcome: 'unknown', message: 'It took too long.' } };
   });
-  onTestFinished(() => change.mockRestore());
+  onTestFinished(() => changeSpy.mockRestore());
   const terminal = { data() {}, bytes() {}, progress() {}, style: (_: unknown, text: string) => text };
-  const promote = ['member', 'promote', 'new', '--endpoints', leader.clientUrl ?? '', '--timeout-ms', '200000'];
-  expect(await runProgram(promote, terminal)).toBe(0);
-  expect(change).toHaveBeenCalledTimes(2);
+  const promoteArgs = ['member', 'promote', 'new', '--endpoints', leader.clientUrl ?? '', '--timeout-ms', '200000'];
+  expect(await runProgram(promoteArgs, terminal)).toBe(0);
+  expect(changeSpy).toHaveBeenCalledTimes(2);
 });

@@ -52,8 +52,8 @@ function promote(located: LocatedCluster, learner: ConfiguredMember, { timeoutMs
 export async function removeMember(name: string, options: MemberOptions, terminal: Terminal): Promise<void> {
   const located = locate(options);
   const view = await viewCluster(located);
-  const isLeftBehind = located.local?.file.members.some((entry) => entry.name === name) === true;
-  if (isLeftBehind && !view.members.some((member) => member.name === name)) {
+  const hasLocalProcess = located.local?.file.members.some((findEntry) => findEntry.name === name) === true;
+  if (hasLocalProcess && !view.members.some((member) => member.name === name)) {
     // The process was never added, or an interrupted run has removed the member but not the process.
     await waitForExit(located, name, terminal);
     terminal.data(options.json === true ? JSON.stringify({ removed: name }) : `${name} removed`);
@@ -69,31 +69,31 @@ export async function removeMember(name: string, options: MemberOptions, termina
 
 /** Promotes the new member and removes the old one in a single change, so the number of voters stays the same. */
 export async function replaceMember(
-  old: string,
+  oldName: string,
   name: string | undefined,
   options: MemberOptions & JoinOptions,
   terminal: Terminal,
 ): Promise<void> {
-  if (name === old) {
-    const how = `To keep the name and the address, start ${old} once with "polder serve --replace"`;
-    throw new CommandError(ExitCode.unknown, `${how}, or its cluster with "polder up --auto-replace".`);
+  if (name === oldName) {
+    const advice = `To keep the name and the address, start ${oldName} once with "polder serve --replace"`;
+    throw new CommandError(ExitCode.unknown, `${advice}, or its cluster with "polder up --auto-replace".`);
   }
   const located = locate(options);
   const view = await viewCluster(located);
-  const leaving = view.members.find((member) => member.name === old);
-  const isDone = leaving === undefined && view.members.some((member) => member.name === name && !member.isLearner);
+  const oldMember = view.members.find((member) => member.name === oldName);
+  const isDone = oldMember === undefined && view.members.some((member) => member.name === name && !member.isLearner);
   if (!isDone) {
-    const { id } = findMember(view, old);
+    const { id } = findMember(view, oldName);
     const learner = await joinAsLearner(name, options, terminal);
     const changes: NumberedChange[] = learner.isLearner ? [{ type: 'promote', member: learner.id }] : [];
     changes.push({ type: 'remove', member: id });
     // The cluster file lists the new member by now, which may be the next leader.
     await changeWhenReady(locate(options), changes, { learner, timeoutMs: options.timeoutMs }, terminal);
-    terminal.progress(`${learner.name} has replaced ${old} as a voter.`);
-    await waitForExit(located, old, terminal);
+    terminal.progress(`${learner.name} has replaced ${oldName} as a voter.`);
+    await waitForExit(located, oldName, terminal);
     return printMember(learner.name, options, terminal);
   }
-  await waitForExit(located, old, terminal);
+  await waitForExit(located, oldName, terminal);
   await printMember(name ?? '', options, terminal);
 }
 
@@ -127,8 +127,8 @@ export async function transferLeadership(
 }
 
 /**
- * Applies the changes. Retries until the time limit while an earlier change is in progress, the register store has not
- * applied one yet, or `learner` has not caught up with the leader. Prints its progress meanwhile.
+ * Applies the changes, and prints progress. Retries until the time limit while an earlier change is still in progress
+ * or not yet applied by the register store, or while `learner` has not caught up with the leader.
  */
 async function changeWhenReady(
   located: LocatedCluster,
@@ -147,10 +147,10 @@ async function changeWhenReady(
       return;
     } catch (error) {
       // A learner may catch up just before a step times out. Retrying is safe, because the change names members by ID.
-      const isUnknown = error instanceof CommandError && error.exitCode === ExitCode.unknown;
-      mayBeApplied ||= isUnknown;
-      if (isUnknown && learner !== undefined && remainingMs() >= MIN_STEP_MS) continue;
-      if (mayBeApplied && !isUnknown && isApplied(changes, await viewCluster(located))) return;
+      const isOutcomeUnknown = error instanceof CommandError && error.exitCode === ExitCode.unknown;
+      mayBeApplied ||= isOutcomeUnknown;
+      if (isOutcomeUnknown && learner !== undefined && remainingMs() >= MIN_STEP_MS) continue;
+      if (mayBeApplied && !isOutcomeUnknown && isApplied(changes, await viewCluster(located))) return;
       const code = error instanceof MembershipRejection ? error.code : null;
       if (code === 'LearnerBehind' && learner !== undefined) {
         const [status, view] = await Promise.all([fetchStatus(learner.clientUrl), viewCluster(located)]);
@@ -179,15 +179,15 @@ async function waitForExit({ local }: LocatedCluster, name: string, terminal: Te
     return;
   }
   const { directory } = local;
-  const entry = () => readClusterFile(directory)?.members.find((member) => member.name === name);
-  const isRunning = entry()?.pid != null;
+  const findEntry = () => readClusterFile(directory)?.members.find((member) => member.name === name);
+  const isRunning = findEntry()?.pid != null;
   if (isRunning) {
-    const why = (): string => `${name} was removed, but its process still runs. Check its log in ${directory}.`;
-    await waitUntil(STOP_TIMEOUT_MS, async () => entry()?.pid == null, why).catch((error: unknown) => {
+    const describeTimeout = (): string => `${name} was removed, but its process still runs. Check its log in ${directory}.`;
+    await waitUntil(STOP_TIMEOUT_MS, async () => findEntry()?.pid == null, describeTimeout).catch((error: unknown) => {
       terminal.progress(error instanceof Error ? error.message : String(error));
     });
   }
-  if (entry() !== undefined) await sendControlRequest(local, { type: 'forget' }, name);
+  if (findEntry() !== undefined) await sendControlRequest(local, { type: 'forget' }, name);
   terminal.progress(`${name} has stopped. Its data is still in ${directory}.`);
 }
 

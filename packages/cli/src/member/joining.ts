@@ -16,7 +16,9 @@ const CALL_TIMEOUT_MS = 10_000;
 export interface JoinOptions extends ClusterFlags {
   /** The peer address of a process that was started with --join. */
   readonly peerUrl?: string;
-  /** If no process responds at `peerUrl`, reserve a place in this role until the member starts. Default: fail. */
+  /**
+   * If no process responds at `peerUrl`, add the member anyway, and give it this role once it starts. Default: fail.
+   */
   readonly keepsPlaceFor?: 'voter' | 'learner';
   /** Time limit for the learner to catch up. */
   readonly timeoutMs: number;
@@ -41,8 +43,8 @@ export async function joinAsLearner(
       ? await startJoiner(located, memberName ?? '', view, terminal)
       : parseAddress(parseEndpoint(options.peerUrl));
   const { keepsPlaceFor } = options;
-  const add = { type: 'add', host, port, ...(keepsPlaceFor === undefined ? {} : { keepsPlaceFor }) } as const;
-  const id = await performMembership(located, add, CALL_TIMEOUT_MS);
+  const request = { type: 'add', host, port, ...(keepsPlaceFor === undefined ? {} : { keepsPlaceFor }) } as const;
+  const id = await performMembership(located, request, CALL_TIMEOUT_MS);
   const learner = (await viewCluster(locate(options))).members.find((member) => member.id === id);
   if (learner === undefined)
     throw new CommandError(
@@ -62,8 +64,8 @@ export function hasStarted({ name }: ConfiguredMember): boolean {
 async function startJoiner(located: LocatedCluster, name: string, view: ClusterView, terminal: Terminal) {
   const { local } = located;
   if (local === null) {
-    const how = 'Start the member with "polder serve --join", then add it with --peer-url.';
-    throw new CommandError(ExitCode.unknown, `With --endpoints, this command does not start processes. ${how}`);
+    const advice = 'Start the member with "polder serve --join", then add it with --peer-url.';
+    throw new CommandError(ExitCode.unknown, `With --endpoints, this command does not start processes. ${advice}`);
   }
   const { file, directory } = local;
   const leftover = file.members.find((member) => member.name === name);

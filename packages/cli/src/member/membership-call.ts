@@ -46,9 +46,9 @@ export async function performMembership(
   throw await unreachableError(located, lastError);
 }
 
-function unknownOutcomeError(why: string): CommandError {
+function unknownOutcomeError(reason: string): CommandError {
   return new CommandError(
     ExitCode.unknown,
-    `${why.replace(/\.$/, '')}. The change may have been made, or may be made later. Check: ${polderCommand()} member list`,
+    `${reason.replace(/\.$/, '')}. The change may have been made, or may be made later. Check: ${polderCommand()} member list`,
   );
 }

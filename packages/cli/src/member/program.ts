@@ -22,9 +22,9 @@ const MAX_TIMEOUT_MS = 24 * 3_600_000;
 
 const RESUME_HELP = '\nIf this command is interrupted, run it again: it continues where it stopped.';
 
-export function addMembers(program: Command, raw: Terminal): void {
-  // Names and addresses of members come from the cluster.
-  const terminal = visibleTerminal(raw);
+export function addMembers(program: Command, rawTerminal: Terminal): void {
+  // Escapes control characters in the output, because member names and addresses come from the cluster.
+  const terminal = visibleTerminal(rawTerminal);
   const member = program.command('member').description('list, add, remove and replace members');
   withExitCodes(memberCommand(member, 'list', 5_000), { 1: 'failed', 2: 'wrong usage' })
     .description('list the members with their IDs and addresses')
@@ -49,8 +49,8 @@ export function addMembers(program: Command, raw: Terminal): void {
     .description('start a new member, and let it replace an old one, which may be dead')
     .option('--peer-url <url>', 'use the member with this peer address, which you started with "polder serve --join"')
     .addHelpText('after', RESUME_HELP)
-    .action((old: string, name: string | undefined, options: MemberOptions & JoinOptions) =>
-      replaceMember(old, name, options, terminal),
+    .action((oldName: string, name: string | undefined, options: MemberOptions & JoinOptions) =>
+      replaceMember(oldName, name, options, terminal),
     );
   memberCommand(member, 'update <name>')
     .description('change the address at which other members reach a member')

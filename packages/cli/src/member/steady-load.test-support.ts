@@ -16,7 +16,7 @@ const OPERATIONS_PER_GROUP = 150;
 export class SteadyLoad {
   readonly recorder = new Recorder();
   readonly #directory: string;
-  readonly #acknowledged = new Map<string, string>();
+  readonly #acknowledgedWrites = new Map<string, string>();
   #loops: Promise<void>[] = [];
   #isRunning = true;
   #valueCount = 0;
@@ -27,11 +27,11 @@ export class SteadyLoad {
 
   /** Acknowledged writes of keys that are written only once. */
   get acknowledged(): ReadonlyMap<string, string> {
-    return this.#acknowledged;
+    return this.#acknowledgedWrites;
   }
 
   start(): void {
-    this.#loops = Array.from({ length: CLIENTS }, (_, n) => this.#loop(n));
+    this.#loops = Array.from({ length: CLIENTS }, (_, clientIndex) => this.#runClient(clientIndex));
   }
 
   async stop(): Promise<void> {
@@ -42,23 +42,23 @@ export class SteadyLoad {
   /** Stops the clients, then reads all acknowledged keys from a remaining member. */
   async end(): Promise<void> {
     await this.stop();
-    const member = clientFor([this.#url(0)]);
+    const member = clientFor([this.#memberUrl(0)]);
     const client = new RecordedClient(this.recorder);
-    for (const key of this.#acknowledged.keys()) await client.read(member, key, OPERATION_TIMEOUT_MS);
+    for (const key of this.#acknowledgedWrites.keys()) await client.read(member, key, OPERATION_TIMEOUT_MS);
     member.close();
   }
 
   /** Runs a client. After an error it fails over to another current member. */
-  async #loop(n: number): Promise<void> {
+  async #runClient(clientIndex: number): Promise<void> {
     const client = new RecordedClient(this.recorder);
-    let index = n;
-    let member = clientFor([this.#url(index)]);
+    let index = clientIndex;
+    let member = clientFor([this.#memberUrl(index)]);
     while (this.#isRunning) {
-      const outcome = await (n === 0 ? this.#writeOnce(client, member) : this.#accessRegister(client, member));
+      const outcome = await (clientIndex === 0 ? this.#writeOnce(client, member) : this.#accessRegister(client, member));
       await sleep(THINK_MS);
       if (outcome.type === 'ok' || (outcome.type === 'fail' && outcome.failure === null)) continue;
       member.close();
-      member = clientFor([this.#url(++index)]);
+      member = clientFor([this.#memberUrl(++index)]);
     }
     member.close();
   }
@@ -67,7 +67,7 @@ export class SteadyLoad {
     const value = `v${++this.#valueCount}`;
     const key = `once/${value}`;
     const outcome = await client.write(member, key, value, OPERATION_TIMEOUT_MS);
-    if (outcome.type === 'ok') this.#acknowledged.set(key, value);
+    if (outcome.type === 'ok') this.#acknowledgedWrites.set(key, value);
     return outcome;
   }
 
@@ -80,7 +80,7 @@ export class SteadyLoad {
       : client.write(member, key, `v${sequence}`, OPERATION_TIMEOUT_MS);
   }
 
-  #url(index: number): string {
+  #memberUrl(index: number): string {
     const file = readClusterFile(this.#directory);
     const member = file?.members[index % file.members.length];
     if (file === null || member === undefined) throw new Error('the cluster has members');

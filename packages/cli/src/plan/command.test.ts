@@ -40,14 +40,14 @@ test('prints latency, availability and staleness by level, with a comparison to 
 });
 
 test('the same seed gives the same JSON, and another seed gives different JSON', async () => {
-  const few = ['plan', file, '--json', '--requests', '200'];
-  const [first, again, other] = await Promise.all([
-    polder(...few),
-    polder(...few, '--seed', '1'),
-    polder(...few, '--seed', '2'),
+  const args = ['plan', file, '--json', '--requests', '200'];
+  const [first, sameSeed, otherSeed] = await Promise.all([
+    polder(...args),
+    polder(...args, '--seed', '1'),
+    polder(...args, '--seed', '2'),
   ]);
-  expect(again.data).toBe(first.data);
-  expect(other.data).not.toBe(first.data);
+  expect(sameSeed.data).toBe(first.data);
+  expect(otherSeed.data).not.toBe(first.data);
   const report = JSON.parse(first.data);
   expect(report).toMatchObject({ seed: 1, members: 3 });
   expect(report.requests[0].latency).toHaveProperty('p999Us');
@@ -70,9 +70,9 @@ test('--example prints a valid plan', async () => {
 });
 
 test('a missing or invalid plan exits with 2, and the error explains what to do', async () => {
-  const missing = await polder('plan', join(directory, 'none.json'));
-  expect(missing.code).toBe(ExitCode.unknown);
-  expect(missing.progress).toContain('run: polder plan --example');
+  const missingPlan = await polder('plan', join(directory, 'none.json'));
+  expect(missingPlan.code).toBe(ExitCode.unknown);
+  expect(missingPlan.progress).toContain('run: polder plan --example');
   writeFileSync(join(directory, 'wrong.json'), '{"regions":[{"name":"ireland","member":1}]}');
   const invalidPlan = await polder('plan', join(directory, 'wrong.json'));
   expect(invalidPlan.code).toBe(ExitCode.unknown);

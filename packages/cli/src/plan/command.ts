@@ -13,8 +13,8 @@ import type { Terminal } from '../terminal.ts';
 import { EXAMPLE } from './example.ts';
 import { compareWithPbs } from './pbs-comparison.ts';
 import { checkDuration, parsePlan, readPlan } from './plan-file.ts';
-import { planPicture } from './plan-picture.ts';
-import { planText } from './plan-text.ts';
+import { drawPlanChart } from './plan-picture.ts';
+import { formatPlan } from './plan-text.ts';
 
 interface PlanFlags {
   readonly seed?: number;
@@ -44,20 +44,20 @@ export function addPlan(program: Command, terminal: Terminal): void {
     .action(async (path: string | undefined, flags: PlanFlags) => {
       if (flags.example) return terminal.data(JSON.stringify(EXAMPLE, null, 2));
       const { seed, requests } = flags;
-      const given = path === undefined ? parsePlan(EXAMPLE) : readPlan(readPlanText(path), path);
-      const spec = { ...given, seed: seed ?? given.seed, requests: requests ?? given.requests };
+      const basePlan = path === undefined ? parsePlan(EXAMPLE) : readPlan(readPlanText(path), path);
+      const spec = { ...basePlan, seed: seed ?? basePlan.seed, requests: requests ?? basePlan.requests };
       checkDuration(spec);
       if (path === undefined)
         terminal.progress('Planning the example with three regions. To see it: polder plan --example');
       const report = await interruptible((signal) => runPlan(spec, terminal, signal));
       const comparison = compareWithPbs(spec);
       if (flags.svg !== undefined) {
-        writeFileSync(flags.svg, planPicture(report));
+        writeFileSync(flags.svg, drawPlanChart(report));
         terminal.progress(`Wrote ${flags.svg}.`);
       }
       const { seen, ...closedForm } = comparison;
       const pbs = { ...closedForm, seen: report.probedUs.map((us) => seen(us)) };
-      terminal.data(flags.json ? JSON.stringify({ ...report, pbs }) : planText(spec, report, comparison));
+      terminal.data(flags.json ? JSON.stringify({ ...report, pbs }) : formatPlan(spec, report, comparison));
     });
   withExitCodes(command, { 0: 'done', 1: 'interrupted', 2: 'invalid plan, or wrong usage' });
 }

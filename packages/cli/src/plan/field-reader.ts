@@ -32,14 +32,14 @@ export class Fields {
   readonly path: string;
   readonly #values: ReadonlyMap<string, unknown>;
 
-  /** Throws for fields that are not in `known`, because they may be typos. */
-  constructor(value: unknown, path: string, known: readonly string[]) {
+  /** Throws for fields that are not in `knownNames`, because they may be typos. */
+  constructor(value: unknown, path: string, knownNames: readonly string[]) {
     if (typeof value !== 'object' || value === null || Array.isArray(value)) {
-      throw planError(path, `must be an object with ${known.join(', ')}, not ${formatValue(value)}`);
+      throw planError(path, `must be an object with ${knownNames.join(', ')}, not ${formatValue(value)}`);
     }
-    const unknown = Object.keys(value).find((name) => !known.includes(name));
-    if (unknown !== undefined)
-      throw planError(this.#join(path, unknown), `is not a known field; known are ${known.join(', ')}`);
+    const unknownName = Object.keys(value).find((name) => !knownNames.includes(name));
+    if (unknownName !== undefined)
+      throw planError(this.#join(path, unknownName), `is not a known field; known are ${knownNames.join(', ')}`);
     this.path = path;
     this.#values = new Map(Object.entries(value));
   }
@@ -73,8 +73,8 @@ export class Fields {
   }
 
   /** Returns an empty object if the field is absent, so that all of its fields have their defaults. */
-  object(name: string, known: readonly string[]): Fields {
-    return new Fields(this.has(name) ? this.get(name) : {}, this.at(name), known);
+  object(name: string, knownNames: readonly string[]): Fields {
+    return new Fields(this.has(name) ? this.get(name) : {}, this.at(name), knownNames);
   }
 
   #join(path: string, name: string): string {

@@ -47,27 +47,27 @@ export function compareWithPbs(spec: PlanSpec): PbsComparison {
   const totalLoad = spec.regions.reduce((sum, { load }) => sum + load, 0);
   const pairs = servingMembers.flatMap((writer, from) =>
     servingMembers.map((reader, to) => ({
-      part: (((spec.regions[from]?.load ?? 0) / totalLoad) * (spec.regions[to]?.load ?? 0)) / totalLoad,
+      weight: (((spec.regions[from]?.load ?? 0) / totalLoad) * (spec.regions[to]?.load ?? 0)) / totalLoad,
       trials: runTrials(spec, memberRegions, writer, reader, from * servingMembers.length + to),
     })),
   );
-  const own = spec.regions.flatMap(({ name, members }, region) => {
+  const local = spec.regions.flatMap(({ name, members }, region) => {
     const trials = pairs[region * servingMembers.length + region]?.trials;
     return members === 0 || trials === undefined ? [] : [{ region: name, trials }];
   });
   return {
     withinVersions: VERSIONS.map((k) => withinVersions({ n, r: 1, w: 1 }, k)),
-    strongReads: own.map(({ region, trials }) => ({
+    strongReads: local.map(({ region, trials }) => ({
       region,
       p50Us: trials.readUs(majority, 0.5),
       p99Us: trials.readUs(majority, 0.99),
     })),
-    strongWrites: own.map(({ region, trials }) => ({
+    strongWrites: local.map(({ region, trials }) => ({
       region,
       p50Us: trials.readUs(majority, 0.5) + trials.writeUs(majority, 0.5),
       p99Us: trials.readUs(majority, 0.99) + trials.writeUs(majority, 0.99),
     })),
-    seen: (us) => pairs.reduce((sum, { part: weight, trials }) => sum + weight * trials.visibleWithin(1, 1, us), 0),
+    seen: (us) => pairs.reduce((sum, { weight, trials }) => sum + weight * trials.visibleWithin(1, 1, us), 0),
   };
 }
 
@@ -84,14 +84,14 @@ function runTrials(
     const latency = spec.between[memberRegions[from] ?? 0]?.[memberRegions[to] ?? 0];
     return latency === undefined ? [] : [latency];
   };
-  const replicas = memberRegions.map((_, at): WarsReplica => {
+  const replicas = memberRegions.map((_, replica): WarsReplica => {
     // The writer stores the value before it sends it to others.
-    const stored = at === writer ? [disk] : [disk, ...linkLatency(writer, at), disk];
+    const writeDelays = replica === writer ? [disk] : [disk, ...linkLatency(writer, replica), disk];
     return {
-      w: [spec.client, ...stored],
-      a: [...linkLatency(at, writer), spec.client],
-      r: [spec.client, ...linkLatency(reader, at)],
-      s: [...linkLatency(at, reader), spec.client],
+      w: [spec.client, ...writeDelays],
+      a: [...linkLatency(replica, writer), spec.client],
+      r: [spec.client, ...linkLatency(reader, replica)],
+      s: [...linkLatency(replica, reader), spec.client],
     };
   });
   const trials = Math.min(TRIALS, Math.ceil(MAX_TOTAL_TRIALS / spec.regions.length ** 2));
@@ -100,11 +100,11 @@ function runTrials(
 
 /** Returns the index of the member that serves a region: its own, or the first one of the nearest region with a member. */
 function nearestMember(spec: PlanSpec, memberRegions: readonly number[], region: number): number {
-  const own = memberRegions.indexOf(region);
-  if (own >= 0) return own;
-  const min = (memberRegion: number): number => minLatencyUs(spec.between[region]?.[memberRegion]);
+  const local = memberRegions.indexOf(region);
+  if (local >= 0) return local;
+  const minLatencyTo = (memberRegion: number): number => minLatencyUs(spec.between[region]?.[memberRegion]);
   return memberRegions.reduce(
-    (best, memberRegion, member) => (min(memberRegion) < min(memberRegions[best] ?? 0) ? member : best),
+    (best, memberRegion, member) => (minLatencyTo(memberRegion) < minLatencyTo(memberRegions[best] ?? 0) ? member : best),
     0,
   );
 }

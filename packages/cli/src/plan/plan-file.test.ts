@@ -4,7 +4,7 @@ import { EXAMPLE } from './example.ts';
 import { checkDuration, parsePlan, readPlan } from './plan-file.ts';
 
 const REGIONS = [{ name: 'ireland' }, { name: 'virginia', members: 2, load: 3 }];
-const planWith = (more: object = {}) => parsePlan({ regions: REGIONS, ...more });
+const planWith = (overrides: object = {}) => parsePlan({ regions: REGIONS, ...overrides });
 
 test('a plan needs only the names of known regions; everything else has defaults', () => {
   const spec = parsePlan({ regions: [{ name: 'ireland' }, { name: 'virginia' }, { name: 'oregon' }] });
@@ -47,15 +47,15 @@ test('a link can have its own samples, distribution or mixture, by default in bo
     { share: 0.9, oneWay: { paretoMs: { min: 30, alpha: 3.35 } } },
     { share: 0.1, oneWay: { exponentialMs: { min: 10, mean: 110 } } },
   ];
-  const one = planWith({ links: [{ from: 'virginia', to: 'ireland', oneWay: { mixture }, bothWays: false }] });
-  expect(one.between[1]?.[0]).toEqual({
+  const oneWayPlan = planWith({ links: [{ from: 'virginia', to: 'ireland', oneWay: { mixture }, bothWays: false }] });
+  expect(oneWayPlan.between[1]?.[0]).toEqual({
     type: 'mixture',
     parts: [
       { perMillion: 900_000, latency: { type: 'pareto', minUs: 30_000, alphaThousandths: 3_350 } },
       { perMillion: 100_000, latency: { type: 'exponential', minUs: 10_000, meanUs: 100_000 } },
     ],
   });
-  expect(one.between[0]?.[1]?.type).toBe('uniform');
+  expect(oneWayPlan.between[0]?.[1]?.type).toBe('uniform');
 });
 
 test('the example is a valid plan', () => {
@@ -73,7 +73,7 @@ test.each<[string, unknown, string]>([
   ],
   ['no level at all', { regions: REGIONS, levels: { writes: { weak: 0 } } }, 'levels.writes must have a share above 0'],
   ['a share above 1', { regions: REGIONS, reads: 90 }, 'reads must be a number from 0 to 1, not 90'],
-  ['a text for a number', { regions: REGIONS, perSecond: '100' }, 'perSecond must be a number from 0.001'],
+  ['a string for a number', { regions: REGIONS, perSecond: '100' }, 'perSecond must be a number from 0.001'],
   ['half a request', { regions: REGIONS, requests: 1.5 }, 'requests must be an integer, not 1.5'],
   [
     'one region twice',
@@ -82,7 +82,7 @@ test.each<[string, unknown, string]>([
   ],
   ['a region without a name', { regions: [{}] }, 'regions[0].name must be a string of 1 to 100 printable characters'],
   ['no member', { regions: [{ name: 'ireland', members: 0 }] }, 'regions must have from 1 to 31 members in all, not 0'],
-  ['nobody asks', { regions: [{ name: 'ireland', load: 0 }] }, 'regions must have a load somewhere'],
+  ['a plan without load', { regions: [{ name: 'ireland', load: 0 }] }, 'regions must have a load somewhere'],
   [
     'an unknown region and no round trips',
     { regions: [{ name: 'mars' }] },
@@ -105,7 +105,7 @@ test.each<[string, unknown, string]>([
     'roundTripMs[0][1] must be the same both ways, not 60 and 70',
   ],
   [
-    'a link to nowhere',
+    'a link to an unknown region',
     { regions: REGIONS, links: [{ from: 'ireland', to: 'mars', oneWay: 3 }] },
     'links[0].to must be one of the regions ireland, virginia, not mars',
   ],
@@ -120,11 +120,11 @@ test.each<[string, unknown, string]>([
     'client.samplesMs[1] must be a number from 0 to 60000, not null',
   ],
   [
-    'shares that are not all',
+    'shares that do not sum to 1',
     { regions: REGIONS, client: { mixture: [{ share: 0.5, oneWay: 1 }] } },
     'client.mixture must have shares whose sum is 1, not 0.5',
   ],
-  ['a range upside down', { regions: REGIONS, diskWriteMs: [4, 1] }, 'diskWriteMs must be the minimum and the maximum'],
+  ['a reversed range', { regions: REGIONS, diskWriteMs: [4, 1] }, 'diskWriteMs must be the minimum and the maximum'],
   [
     'members that are always down',
     { regions: REGIONS, faults: { memberDown: 1 } },

@@ -116,12 +116,15 @@ function parseRegions(fields: Fields): PlanRegion[] {
   return regions;
 }
 
-/** Combines the latency matrix, given or known for these regions, with the links that the plan describes one by one. */
+/**
+ * Builds the latency matrix: round trips come from the plan, or else from built-in data for these regions. The plan's
+ * `links` override single entries.
+ */
 function parseLatencies(fields: Fields, regions: readonly PlanRegion[]): Latency[][] {
   const jitter = fields.number('jitter', FRACTION, 0.1);
   const roundTrips = fields.has('roundTripMs')
     ? parseMatrix(fields.get('roundTripMs'), regions.length)
-    : knownMatrix(regions);
+    : buildKnownMatrix(regions);
   const between = roundTrips.map((row) => row.map((ms) => oneWayLatency(ms, jitter)));
   const links = fields.has('links') ? parseList(fields.get('links'), 'links', { min: 0, max: MAX_REGIONS ** 2 }) : [];
   for (const [i, value] of links.entries()) {
@@ -135,9 +138,9 @@ function parseLatencies(fields: Fields, regions: readonly PlanRegion[]): Latency
 }
 
 function parseMatrix(value: unknown, size: number): number[][] {
-  const exactly = { min: size, max: size };
-  const rows = parseList(value, 'roundTripMs', exactly).map((row, i) =>
-    parseList(row, `roundTripMs[${i}]`, exactly).map((ms, j) =>
+  const sizeBounds = { min: size, max: size };
+  const rows = parseList(value, 'roundTripMs', sizeBounds).map((row, i) =>
+    parseList(row, `roundTripMs[${i}]`, sizeBounds).map((ms, j) =>
       parseNumber(ms, `roundTripMs[${i}][${j}]`, MILLISECONDS),
     ),
   );
@@ -150,10 +153,10 @@ function parseMatrix(value: unknown, size: number): number[][] {
   return rows;
 }
 
-function knownMatrix(regions: readonly PlanRegion[]): number[][] {
+function buildKnownMatrix(regions: readonly PlanRegion[]): number[][] {
   const names = regions.map(({ name }) => {
-    const known = REGIONS.find((region) => region === name);
-    if (known !== undefined) return known;
+    const knownRegion = REGIONS.find((region) => region === name);
+    if (knownRegion !== undefined) return knownRegion;
     throw planError(
       'roundTripMs',
       `is missing, and Polder does not know the latency of ${name}, only of ${REGIONS.join(', ')}`,
@@ -174,8 +177,8 @@ function parseRegionIndex(link: Fields, field: string, regions: readonly PlanReg
 
 /** A durable write is an append and a sync. Each takes half of the time. */
 function parseDisk(fields: Fields): PlanSpec['disk'] {
-  const given = fields.has('diskWriteMs') ? fields.get('diskWriteMs') : [0.15, 0.3];
-  const [min = 0, max = 0] = parseList(given, 'diskWriteMs', { min: 2, max: 2 }).map((ms) =>
+  const value = fields.has('diskWriteMs') ? fields.get('diskWriteMs') : [0.15, 0.3];
+  const [min = 0, max = 0] = parseList(value, 'diskWriteMs', { min: 2, max: 2 }).map((ms) =>
     parseNumber(ms, 'diskWriteMs', MILLISECONDS),
   );
   if (min > max) throw planError('diskWriteMs', 'must be the minimum and the maximum, in this order');
@@ -184,9 +187,9 @@ function parseDisk(fields: Fields): PlanSpec['disk'] {
 
 /** Reads the share of each level. Without any, all requests use the default level, eventual. */
 function parseWeights(fields: Fields): LevelWeights {
-  const given = LEVELS.some((level) => fields.has(level));
+  const value = LEVELS.some((level) => fields.has(level));
   const weight = (level: Level): number =>
-    fields.number(level, { min: 0, max: 1_000_000 }, !given && level === 'eventual' ? 1 : 0);
+    fields.number(level, { min: 0, max: 1_000_000 }, !value && level === 'eventual' ? 1 : 0);
   const weights = {
     weak: weight('weak'),
     eventual: weight('eventual'),

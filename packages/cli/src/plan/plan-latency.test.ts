@@ -4,8 +4,8 @@ import { parseLatency } from './plan-latency.ts';
 test.each([
   ['exponentialMs', { mean: 36 }],
   ['paretoMs', { alpha: 3 }],
-])('%s accepts "least" as a deprecated name of "min", but not both', (kind, others) => {
-  const read = (fields: object) => parseLatency({ [kind]: { ...others, ...fields } }, 'oneWay');
+])('%s accepts "least" as a deprecated name of "min", but not both', (kind, otherFields) => {
+  const read = (fields: object) => parseLatency({ [kind]: { ...otherFields, ...fields } }, 'oneWay');
   expect(read({ least: 30 })).toEqual(read({ min: 30 }));
   expect(read({ min: 30 })).toMatchObject({ minUs: 30_000 });
   expect(() => read({ least: 30, min: 30 })).toThrow('has both "min" and its deprecated name "least"');

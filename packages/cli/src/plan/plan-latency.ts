@@ -2,17 +2,17 @@
 import type { Latency, MixturePart } from '@polder/core/simulation';
 import { type Bounds, Fields, parseList, parseNumber, planError } from './field-reader.ts';
 
-const MS: Bounds = { min: 0, max: 60_000 };
+const MS_BOUNDS: Bounds = { min: 0, max: 60_000 };
 const MAX_SAMPLES = 100_000;
 const KINDS = ['uniformMs', 'exponentialMs', 'paretoMs', 'samplesMs', 'mixture'] as const;
 
 /** Reads a latency: a number for a constant one, or an object for a distribution. */
 export function parseLatency(value: unknown, path: string): Latency {
-  if (typeof value === 'number') return constantLatency(parseNumber(value, path, MS));
+  if (typeof value === 'number') return constantLatency(parseNumber(value, path, MS_BOUNDS));
   const fields = new Fields(value, path, KINDS);
-  const given = KINDS.filter((kind) => fields.has(kind));
-  const [kind] = given;
-  if (kind === undefined || given.length > 1) {
+  const presentKinds = KINDS.filter((kind) => fields.has(kind));
+  const [kind] = presentKinds;
+  if (kind === undefined || presentKinds.length > 1) {
     throw planError(path, `must be a number of milliseconds, or an object with one of ${KINDS.join(', ')}`);
   }
   return parseDistribution(kind, fields.get(kind), fields.at(kind));
@@ -70,7 +70,7 @@ function parseMixture(value: unknown, path: string): Latency {
       latency: parseLatency(fields.get('oneWay'), fields.at('oneWay')),
     };
   });
-  const sum = parts.reduce((all, { perMillion }) => all + perMillion, 0);
+  const sum = parts.reduce((total, { perMillion }) => total + perMillion, 0);
   if (Math.abs(sum - 1_000_000) > 1_000)
     throw planError(path, `must have shares whose sum is 1, not ${sum / 1_000_000}`);
   return { type: 'mixture', parts };
@@ -92,5 +92,5 @@ export function toUs(ms: number): number {
 }
 
 function parseMsAsUs(value: unknown, path: string): number {
-  return toUs(parseNumber(value, path, MS));
+  return toUs(parseNumber(value, path, MS_BOUNDS));
 }

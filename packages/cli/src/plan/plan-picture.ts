@@ -42,25 +42,25 @@ const FONT = "'Helvetica Neue',Helvetica,Arial,'Liberation Sans','DejaVu Sans',s
 const STYLE = `text{font-family:${FONT};font-size:12px;fill:#3d4652}.h{font-size:18px;font-weight:700;fill:#161c24}
 .t{font-size:13.5px;font-weight:700;fill:#161c24}.s{fill:#667180}.g{stroke:#e9ecf0}.a{stroke:#9aa4b1}.e{text-anchor:end}.m{text-anchor:middle}`;
 
-export function planPicture(report: PlanReport): string {
-  const panels = [readsPanel(report), writesPanel(report)];
+export function drawPlanChart(report: PlanReport): string {
+  const panels = [buildReadsPanel(report), buildWritesPanel(report)];
   const timesUs = panels.flatMap(({ points }) => points.flatMap(({ p50Us, p99Us }) => [p50Us, p99Us]));
   const from = 10 ** Math.floor(Math.log10(Math.max(1, Math.min(...timesUs))));
   const to = Math.max(10 ** Math.ceil(Math.log10(Math.max(1, ...timesUs))), from * 10);
-  const drawn = panels.map((panel, i) => drawPanel(panel, LEFT_PX[i] ?? 0, from, to));
+  const panelSvgs = panels.map((panel, i) => drawPanel(panel, LEFT_PX[i] ?? 0, from, to));
   return `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${WIDTH_PX} ${HEIGHT_PX}" width="${WIDTH_PX}" height="${HEIGHT_PX}" role="img" aria-labelledby="title">
 <title id="title">Latency against staleness, by level</title>
 <style>${STYLE}</style>
 <rect width="${WIDTH_PX}" height="${HEIGHT_PX}" rx="10" fill="#fff"/>
 <text class="h" x="24" y="34">What each level costs, and what it gets</text>
 <text class="s" x="24" y="54">A dot is the median of all regions, its line reaches to the 99th percentile; small dots are single regions. Left and low is better.</text>
-${drawn.join('\n')}
-${legend()}
+${panelSvgs.join('\n')}
+${drawLegend()}
 </svg>
 `;
 }
 
-function readsPanel({ requests }: PlanReport): Panel {
+function buildReadsPanel({ requests }: PlanReport): Panel {
   const reads = requests.filter(({ kind }) => kind === 'read');
   const staleFraction = (withinVersions: readonly number[] | null): number => 1 - (withinVersions?.[0] ?? 1);
   const max = Math.max(0.001, ...reads.map(({ withinVersions }) => staleFraction(withinVersions)));
@@ -74,12 +74,12 @@ function readsPanel({ requests }: PlanReport): Panel {
   return { title: 'Reads: how many did not return the newest version', points, marks };
 }
 
-function writesPanel({ requests, visibility, probedUs }: PlanReport): Panel {
+function buildWritesPanel({ requests, visibility, probedUs }: PlanReport): Panel {
   const steps = probedUs.length;
   const visibilityHeight = (level: Level): number | null => {
-    const same = visibility.find((each) => each.written === level && each.read === level && each.writer === null);
-    if (same === undefined || same.probes === 0) return null;
-    const us = seenByUs(same, probedUs, 0.99);
+    const sameLevel = visibility.find((each) => each.written === level && each.read === level && each.writer === null);
+    if (sameLevel === undefined || sameLevel.probes === 0) return null;
+    const us = seenByUs(sameLevel, probedUs, 0.99);
     return us === null ? 1 : probedUs.indexOf(us) / steps;
   };
   const points = requests.flatMap(({ kind, level, region, latency }) => {
@@ -89,7 +89,7 @@ function writesPanel({ requests, visibility, probedUs }: PlanReport): Panel {
   });
   const marks = [0, 1_000, 10_000, 100_000, 1_000_000, 10_000_000].map((us) => ({
     height: probedUs.indexOf(us) / steps,
-    text: us === 0 ? 'at once' : timeLabel(us),
+    text: us === 0 ? 'at once' : formatTime(us),
   }));
   return { title: 'Writes: when 99 % of reads of that level see them', points, marks };
 }
@@ -108,30 +108,30 @@ function drawPanel({ title, points, marks }: Panel, leftPx: number, fromUs: numb
   }
   for (let us = fromUs; us <= toUs; us *= 10) {
     parts.push(`<path class="g" d="M${xPx(us)} ${PLOT.topPx}V${PLOT.bottomPx}"/>`);
-    parts.push(`<text class="m s" x="${xPx(us)}" y="${PLOT.bottomPx + 18}">${timeLabel(us)}</text>`);
+    parts.push(`<text class="m s" x="${xPx(us)}" y="${PLOT.bottomPx + 18}">${formatTime(us)}</text>`);
   }
   for (const { level, region, p50Us, height } of points.filter((point) => point.region !== null)) {
-    const title = `<title>${level}, ${escapeMarkup(region ?? '')}: median ${timeLabel(p50Us)}</title>`;
+    const title = `<title>${level}, ${escapeMarkup(region ?? '')}: median ${formatTime(p50Us)}</title>`;
     const attributes = `r="3.5" fill="#fff" stroke="${COLOURS[level]}" stroke-width="1.5"`;
     parts.push(`<circle cx="${xPx(p50Us)}" cy="${yPx(height)}" ${attributes}>${title}</circle>`);
   }
   // Drawn last, so that the dots of single regions do not cover the overall ones.
-  const all = points.filter(({ region }) => region === null);
-  const dots = all.map((point) => ({ ...point, x: xPx(point.p50Us), y: yPx(point.height) }));
+  const overallPoints = points.filter(({ region }) => region === null);
+  const dots = overallPoints.map((point) => ({ ...point, x: xPx(point.p50Us), y: yPx(point.height) }));
   for (const [i, dot] of dots.entries()) {
-    const above = dots.slice(i + 1).filter((other) => overlaps(other, dot)).length;
-    const [colour, title] = [COLOURS[dot.level], `<title>${dot.level}: median ${timeLabel(dot.p50Us)}</title>`];
-    parts.push(`<path d="M${dot.x} ${dot.y}H${xPx(dot.p99Us)}" stroke="${colour}" stroke-width="${2.5 + 3 * above}"/>`);
-    parts.push(`<circle cx="${dot.x}" cy="${dot.y}" r="${5.5 + 3 * above}" fill="${colour}">${title}</circle>`);
+    const coveringDots = dots.slice(i + 1).filter((second) => overlaps(second, dot)).length;
+    const [colour, title] = [COLOURS[dot.level], `<title>${dot.level}: median ${formatTime(dot.p50Us)}</title>`];
+    parts.push(`<path d="M${dot.x} ${dot.y}H${xPx(dot.p99Us)}" stroke="${colour}" stroke-width="${2.5 + 3 * coveringDots}"/>`);
+    parts.push(`<circle cx="${dot.x}" cy="${dot.y}" r="${5.5 + 3 * coveringDots}" fill="${colour}">${title}</circle>`);
   }
   return parts.join('\n');
 }
 
-function overlaps(one: PixelPoint, other: PixelPoint): boolean {
-  return Math.abs(one.x - other.x) < DOT_PX && Math.abs(one.y - other.y) < DOT_PX;
+function overlaps(first: PixelPoint, second: PixelPoint): boolean {
+  return Math.abs(first.x - second.x) < DOT_PX && Math.abs(first.y - second.y) < DOT_PX;
 }
 
-function legend(): string {
+function drawLegend(): string {
   return Object.entries(COLOURS)
     .map(([level, colour], i) => {
       const x = 74 + i * 110;
@@ -143,11 +143,11 @@ function legend(): string {
 /** Rounds up to 1, 2 or 5 times a power of ten, but at most to 1. */
 function roundUpNicely(fraction: number): number {
   const power = 10 ** Math.floor(Math.log10(fraction));
-  const nice = [1, 2, 5, 10].map((digit) => digit * power).find((each) => each >= fraction) ?? 1;
-  return Math.min(1, nice);
+  const rounded = [1, 2, 5, 10].map((digit) => digit * power).find((each) => each >= fraction) ?? 1;
+  return Math.min(1, rounded);
 }
 
-function timeLabel(us: number): string {
+function formatTime(us: number): string {
   if (us < 1_000) return `${round(us)} µs`;
   return us < 1_000_000 ? `${round(us / 1_000)} ms` : `${round(us / 1_000_000)} s`;
 }

@@ -1,4 +1,7 @@
-/** Formats a plan's report as tables. */
+/**
+ * Formats the report of `polder plan` as tables, next to the predictions of the PBS model (Probabilistically Bounded
+ * Staleness).
+ */
 import {
   LANDMARKS_US,
   type PlannedRequests,
@@ -6,53 +9,53 @@ import {
   type PlanReport,
   type PlanSpec,
 } from '@polder/core/simulation';
-import { grouped, plural } from '../simulate/duration.ts';
+import { formatCount, pluralize } from '../simulate/duration.ts';
 import { formatTable } from '../terminal.ts';
 import type { PbsComparison } from './pbs-comparison.ts';
 
 /** With fewer faults, the availability is not meaningful. */
 const MIN_FAULTS = 20;
 
-export function planText(spec: PlanSpec, report: PlanReport, comparison: PbsComparison): string {
+export function formatPlan(spec: PlanSpec, report: PlanReport, comparison: PbsComparison): string {
   return [
     [formatHeadline(spec, report), ...formatWarnings(spec, report)].join('\n'),
     `Requests: latency in ms at the client, and how many were answered within ${spec.timeoutUs / 1_000} ms`,
-    requestsTable(report),
+    formatRequests(report),
     'Reads: how many returned the newest version, or one of the newest 2 or 3',
-    versionsTable(report, comparison),
+    formatVersions(report, comparison),
     'Writes: how many reads see a write this long after it was acknowledged',
-    visibilityTable(report, comparison),
+    formatVisibility(report, comparison),
     'Second opinion: strong requests as PBS predicts them (majority quorums, no faults, no other writers), in ms',
-    strongTable(report, comparison),
+    formatStrongLatency(report, comparison),
   ].join('\n\n');
 }
 
 function formatHeadline({ regions, requestsPerSecond }: PlanSpec, report: PlanReport): string {
   const requests = report.requests.reduce((sum, { region, asked }) => sum + (region === null ? asked : 0), 0);
-  const faults = `${plural(report.memberOutages, 'outage')} of a member, ${plural(report.regionCuts, 'cut')} between regions`;
+  const faults = `${pluralize(report.memberOutages, 'outage')} of a member, ${pluralize(report.regionCuts, 'cut')} between regions`;
   return (
-    `${plural(report.members, 'member')} in ${plural(regions.length, 'region')}, ${plural(requests, 'request')} at ` +
-    `${requestsPerSecond}/s over ${grouped(report.simulatedUs / 1_000_000)} simulated seconds, ${faults}; seed ${report.seed}`
+    `${pluralize(report.members, 'member')} in ${pluralize(regions.length, 'region')}, ${pluralize(requests, 'request')} at ` +
+    `${requestsPerSecond}/s over ${formatCount(report.simulatedUs / 1_000_000)} simulated seconds, ${faults}; seed ${report.seed}`
   );
 }
 
 /** Warns if the plan asked for faults, but hardly any occurred. */
 function formatWarnings({ faults }: PlanSpec, { memberOutages, regionCuts }: PlanReport): string[] {
-  const few = [
+  const rareFaults = [
     ...(faults.memberDownPerMillion > 0 && memberOutages < MIN_FAULTS ? ['outages'] : []),
     ...(faults.regionsCutPerMillion > 0 && regionCuts < MIN_FAULTS ? ['cuts'] : []),
   ];
-  if (few.length === 0) return [];
-  return [`Too few ${few.join(' and ')} to estimate the availability. Increase requests, or lower perSecond.`];
+  if (rareFaults.length === 0) return [];
+  return [`Too few ${rareFaults.join(' and ')} to estimate the availability. Increase requests, or lower perSecond.`];
 }
 
-function requestsTable({ requests }: PlanReport): string {
+function formatRequests({ requests }: PlanReport): string {
   const rows = groupByLevel(requests).map(({ kind, level, region, asked, answered, latency, failures }) => [
     kind,
     level,
     region ?? 'all',
     ...(latency === null ? ['–', '–', '–', '–'] : Object.values(latency).map(formatMilliseconds)),
-    percent(answered / asked),
+    formatPercent(answered / asked),
     Object.entries(failures)
       .map(([code, count]) => `${count} ${code}`)
       .join(', '),
@@ -62,19 +65,19 @@ function requestsTable({ requests }: PlanReport): string {
 
 /** Groups by kind and level. In each group, the row for all regions comes first. */
 function groupByLevel(requests: readonly PlannedRequests[]): PlannedRequests[] {
-  const all = requests.filter(({ region }) => region === null);
-  return all.flatMap(({ kind, level }) => requests.filter((each) => each.kind === kind && each.level === level));
+  const totals = requests.filter(({ region }) => region === null);
+  return totals.flatMap(({ kind, level }) => requests.filter((each) => each.kind === kind && each.level === level));
 }
 
-function versionsTable({ requests }: PlanReport, comparison: PbsComparison): string {
+function formatVersions({ requests }: PlanReport, comparison: PbsComparison): string {
   const rows = requests
     .filter(({ region, kind }) => region === null && kind === 'read')
-    .map(({ level, withinVersions }) => [level, ...(withinVersions ?? []).slice(0, 3).map(percent)]);
-  const pbsRow = ['PBS, R = W = 1, nothing spreads', ...comparison.withinVersions.map(percent)];
+    .map(({ level, withinVersions }) => [level, ...(withinVersions ?? []).slice(0, 3).map(formatPercent)]);
+  const pbsRow = ['PBS, R = W = 1, nothing spreads', ...comparison.withinVersions.map(formatPercent)];
   return formatTable(['LEVEL', 'THE NEWEST', 'ONE OF 2', 'ONE OF 3'], [...rows, pbsRow]);
 }
 
-function visibilityTable({ visibility, probedUs }: PlanReport, comparison: PbsComparison): string {
+function formatVisibility({ visibility, probedUs }: PlanReport, comparison: PbsComparison): string {
   const steps = LANDMARKS_US.map((us) => probedUs.indexOf(us));
   const rows = visibility
     .filter(({ writer, probes }) => writer === null && probes > 0)
@@ -86,14 +89,14 @@ function visibilityTable({ visibility, probedUs }: PlanReport, comparison: PbsCo
       formatSeenBy(each, probedUs, 0.99),
     ]);
   const pbsRow = ['PBS', 'R = W = 1', '', ...LANDMARKS_US.map((us) => formatShare(comparison.seen(us))), ''];
-  const heads = LANDMARKS_US.map((us) => (us === 0 ? 'AT ONCE' : us === 1_000_000 ? '1 S' : `${us / 1_000} MS`));
-  return formatTable(['WRITTEN', 'READ', 'TRIED', ...heads, '99 % BY'], [...rows, pbsRow]);
+  const headers = LANDMARKS_US.map((us) => (us === 0 ? 'AT ONCE' : us === 1_000_000 ? '1 S' : `${us / 1_000} MS`));
+  return formatTable(['WRITTEN', 'READ', 'TRIED', ...headers, '99 % BY'], [...rows, pbsRow]);
 }
 
-/** Returns the first probed time after which at least this fraction of reads sees the write. */
+/** Returns the earliest sampled delay after a write from which at least this fraction of reads sees it. */
 export function seenByUs({ seen }: PlannedVisibility, probedUs: readonly number[], fraction: number): number | null {
-  const missed = seen.findLastIndex((formatShare) => formatShare !== null && formatShare < fraction);
-  const next = seen.findIndex((formatShare, step) => step > missed && formatShare !== null);
+  const lastMissedStep = seen.findLastIndex((share) => share !== null && share < fraction);
+  const next = seen.findIndex((share, step) => step > lastMissedStep && share !== null);
   return probedUs[next] ?? null;
 }
 
@@ -102,14 +105,14 @@ function formatSeenBy(visibility: PlannedVisibility, probedUs: readonly number[]
   return us === null ? 'later' : us === 0 ? 'at once' : `${formatMilliseconds(us)} ms`;
 }
 
-function strongTable({ requests }: PlanReport, comparison: PbsComparison): string {
+function formatStrongLatency({ requests }: PlanReport, comparison: PbsComparison): string {
   const rows = (['read', 'write'] as const).flatMap((kind) =>
     (kind === 'read' ? comparison.strongReads : comparison.strongWrites).map(({ region, p50Us, p99Us }) => {
-      const planned = requests.find((each) => each.region === region && each.kind === kind && each.level === 'strong');
-      const latency = planned?.latency;
-      const ours =
+      const matching = requests.find((each) => each.region === region && each.kind === kind && each.level === 'strong');
+      const latency = matching?.latency;
+      const simulated =
         latency == null ? ['–', '–'] : [formatMilliseconds(latency.p50Us), formatMilliseconds(latency.p99Us)];
-      return [kind, region, ours[0] ?? '', formatMilliseconds(p50Us), ours[1] ?? '', formatMilliseconds(p99Us)];
+      return [kind, region, simulated[0] ?? '', formatMilliseconds(p50Us), simulated[1] ?? '', formatMilliseconds(p99Us)];
     }),
   );
   return formatTable(['KIND', 'REGION', 'P50', 'PBS', 'P99', 'PBS'], rows);
@@ -121,11 +124,11 @@ export function formatMilliseconds(us: number): string {
 }
 
 function formatShare(fraction: number | null | undefined): string {
-  return fraction == null ? '–' : percent(fraction);
+  return fraction == null ? '–' : formatPercent(fraction);
 }
 
 /** Formats a fraction as a percentage. Rounds down, so that only 1 becomes 100 %. */
-export function percent(fraction: number): string {
+export function formatPercent(fraction: number): string {
   if (fraction === 1) return '100 %';
   return `${(Math.floor(fraction * 10_000) / 100).toFixed(fraction > 0.99 ? 2 : 1)} %`;
 }

@@ -16,7 +16,7 @@ afterAll(async () => {
   await member.close();
 });
 
-function queues(...flags: string[]) {
+function startQueuesCommand(...flags: string[]) {
   let data = (_text: string): void => undefined;
   const printed = new Promise<string>((resolve) => {
     data = resolve;
@@ -31,34 +31,34 @@ function queues(...flags: string[]) {
   return { exitCode, printed: Promise.race([printed, exitCode.then(String)]) };
 }
 
-async function pause(address: string): Promise<number> {
+async function postPause(address: string): Promise<number> {
   const headers = { origin: new URL(address).origin };
   return (await fetch(`${address}?queue=mail&do=pause`, { method: 'POST', headers, redirect: 'manual' })).status;
 }
 
 test('serves the queues under a prefix at a secret loopback URL, until Ctrl-C', async () => {
-  const { printed, exitCode } = queues('--prefix', 'shop/');
+  const { printed, exitCode } = startQueuesCommand('--prefix', 'shop/');
   const address = await printed;
   expect(address).toMatch(/^http:\/\/127\.0\.0\.1:\d+\/[\da-f-]{36}\/$/);
   expect(await (await fetch(`${address}?queue=mail`)).text()).toContain('a letter');
-  for (const wrong of [new URL('/', address).href, `${address.slice(0, -2)}x/`]) {
-    expect([(await fetch(wrong)).status, await pause(wrong)]).toEqual([403, 403]);
+  for (const wrongUrl of [new URL('/', address).href, `${address.slice(0, -2)}x/`]) {
+    expect([(await fetch(wrongUrl)).status, await postPause(wrongUrl)]).toEqual([403, 403]);
   }
-  expect([await pause(address), (await store.queue('mail').status()).isPaused]).toEqual([303, true]);
+  expect([await postPause(address), (await store.queue('mail').status()).isPaused]).toEqual([303, true]);
   process.emit('SIGINT');
   expect(await exitCode).toBe(0);
 });
 
 test('rejects changes with --read-only', async () => {
-  const { printed, exitCode } = queues('--prefix', 'shop/', '--read-only');
-  expect([(await fetch(await printed)).status, await pause(await printed)]).toEqual([200, 403]);
+  const { printed, exitCode } = startQueuesCommand('--prefix', 'shop/', '--read-only');
+  expect([(await fetch(await printed)).status, await postPause(await printed)]).toEqual([200, 403]);
   process.emit('SIGINT');
   await exitCode;
 });
 
 test('prints the counts of all queues, or of the named ones, with --metrics', async () => {
-  const all = queues('--prefix', 'shop/', '--metrics');
-  expect([await all.printed, await all.exitCode]).toEqual([expect.stringContaining('waiting_jobs{queue="mail"} 1'), 0]);
-  const named = await queues('--prefix', 'shop/', '--metrics', 'video').printed;
-  expect([named.includes('"video"} 0'), named.includes('mail')]).toEqual([true, false]);
+  const allQueues = startQueuesCommand('--prefix', 'shop/', '--metrics');
+  expect([await allQueues.printed, await allQueues.exitCode]).toEqual([expect.stringContaining('waiting_jobs{queue="mail"} 1'), 0]);
+  const namedOutput = await startQueuesCommand('--prefix', 'shop/', '--metrics', 'video').printed;
+  expect([namedOutput.includes('"video"} 0'), namedOutput.includes('mail')]).toEqual([true, false]);
 });

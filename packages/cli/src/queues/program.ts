@@ -68,8 +68,8 @@ async function serve(
   // the path.
   const path = Buffer.from(`/${randomUUID()}/`);
   const knowsSecret = (url = ''): boolean => {
-    const given = Buffer.from(url).subarray(0, path.length);
-    return given.length === path.length && timingSafeEqual(given, path);
+    const urlPrefix = Buffer.from(url).subarray(0, path.length);
+    return urlPrefix.length === path.length && timingSafeEqual(urlPrefix, path);
   };
   const server = createServer(
     queuePage(store, { queues, allow: ({ url }, access) => knowsSecret(url) && (access === 'look' || !readOnly) }),

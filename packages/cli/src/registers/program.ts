@@ -12,7 +12,7 @@ import { integer } from '../integer-flag.ts';
 import { polderCommand, shellWord } from '../shell-word.ts';
 import type { Terminal } from '../terminal.ts';
 import { callRegisters } from './call.ts';
-import { collectRegisters, registersTable } from './status.ts';
+import { collectRegisters, formatRegistersTable } from './status.ts';
 
 const LEVELS = ['weak', 'eventual', 'causal', 'strong'];
 const MAX_TIMEOUT_MS = 600_000;
@@ -71,7 +71,7 @@ export function addRegisters(program: Command, terminal: Terminal): void {
     .action(async (options: ClusterFlags & { json?: boolean }) => {
       const located = locate(options);
       const rows = await collectRegisters(located.members);
-      terminal.data(options.json ? JSON.stringify({ members: rows }) : registersTable(rows));
+      terminal.data(options.json ? JSON.stringify({ members: rows }) : formatRegistersTable(rows));
       for (const { name, status } of rows) {
         if (status?.failure) terminal.progress(`The registers of ${name} have failed: ${status.failure}`);
       }
@@ -97,7 +97,10 @@ function writeValue(terminal: Terminal, { value, valueBase64 }: Pick<RegisterAns
   else if (typeof value === 'string') terminal.bytes(Buffer.from(`${value}\n`));
 }
 
-/** Returns the context for a write of siblings. It is empty if nothing was read before. */
+/**
+ * Returns the causal context for a write with `--siblings`: it identifies the concurrent values that the write
+ * replaces. It is empty if nothing was read before.
+ */
 function readContext({ siblings, contextFile }: RegisterOptions): { context?: string } {
   if (siblings !== true) return {};
   return {
@@ -121,8 +124,8 @@ async function sendRequest(
 /** The cluster, reduced to the member that the flags choose, if any. */
 function locateTarget({ member, ...flags }: RegisterOptions): LocatedCluster {
   const { local, members } = locate(flags);
-  const chosen = members.filter(({ name }) => member === undefined || name === member);
-  if (chosen.length > 0) return { local, members: chosen };
+  const targets = members.filter(({ name }) => member === undefined || name === member);
+  if (targets.length > 0) return { local, members: targets };
   const names = members.map(({ name }) => name).join(', ');
   throw new CommandError(ExitCode.unknown, `There is no member "${member}". The members are ${names}.`);
 }

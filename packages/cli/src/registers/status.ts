@@ -20,25 +20,25 @@ export async function collectRegisters(members: LocatedCluster['members']): Prom
 }
 
 export function withDivergence(rows: readonly Omit<RegistersRow, 'behind'>[]): RegistersRow[] {
-  const newest = new Map<string, number>();
+  const maxCounts = new Map<string, number>();
   for (const { status } of rows) {
     for (const [origin, count] of Object.entries(status?.vector ?? {})) {
-      newest.set(origin, Math.max(count, newest.get(origin) ?? 0));
+      maxCounts.set(origin, Math.max(count, maxCounts.get(origin) ?? 0));
     }
   }
   return rows.map(({ name, status }) => {
     if (status === null) return { name, status, behind: null };
-    const missing = [...newest].map(([origin, count]) => count - (status.vector[origin] ?? 0));
+    const missing = [...maxCounts].map(([origin, count]) => count - (status.vector[origin] ?? 0));
     return { name, status, behind: missing.reduce((sum, count) => sum + count, 0) };
   });
 }
 
-export function registersTable(rows: readonly RegistersRow[]): string {
-  const heads = ['MEMBER', 'STATE', 'RECORDS', 'BEHIND', 'BACKLOG', 'STALENESS', 'AWAY', 'VECTOR'];
+export function formatRegistersTable(rows: readonly RegistersRow[]): string {
+  const headers = ['MEMBER', 'STATE', 'RECORDS', 'BEHIND', 'BACKLOG', 'STALENESS', 'AWAY', 'VECTOR'];
   const cells = rows.map(({ name, status, behind }) => {
     if (status === null) return [name, 'no answer', '-', '-', '-', '-', '-', '-'];
     const { state, records, hintBacklog, stalenessMs, peers, vector } = status;
-    const away = peers.filter((peer) => peer.away).map((peer) => peer.name);
+    const unreachablePeers = peers.filter((peer) => peer.away).map((peer) => peer.name);
     const counts = Object.entries(vector).map(([origin, count]) => `${origin}:${count}`);
     const staleness = stalenessMs === null ? 'unknown' : `${stalenessMs} ms`;
     return [
@@ -48,11 +48,11 @@ export function registersTable(rows: readonly RegistersRow[]): string {
       String(behind),
       String(hintBacklog),
       staleness,
-      away.join(',') || '-',
+      unreachablePeers.join(',') || '-',
       counts.join(' '),
     ];
   });
-  return formatTable(heads, cells);
+  return formatTable(headers, cells);
 }
 
 async function fetchRegisters(url: string): Promise<RegistersStatus | null> {

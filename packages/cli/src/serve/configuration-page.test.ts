@@ -137,9 +137,9 @@ const fields = Object.values(SECTIONS).flatMap((section) => Object.keys(section)
 
 /** Returns etcd's equivalent flags, from the notes of docs/ETCD.md. */
 function etcdEquivalent(field: string, flag = field): string {
-  const replaced = FLAGS.filter(([, verdict, note]) => verdict === 'different' && note?.match(`^Use \\[?\`${flag}\``));
-  if (replaced.length > 0)
-    return replaced.flatMap(([names]) => names.split(' ').map((name) => `\`--${name}\``)).join('<br>');
+  const differingFlags = FLAGS.filter(([, verdict, note]) => verdict === 'different' && note?.match(`^Use \\[?\`${flag}\``));
+  if (differingFlags.length > 0)
+    return differingFlags.flatMap(([names]) => names.split(' ').map((name) => `\`--${name}\``)).join('<br>');
   const isShared = FLAGS.some(
     ([names, verdict]) => verdict !== 'only Polder' && names.split(' ').includes(flag.slice(2)),
   );
@@ -168,23 +168,23 @@ test('every field of the file and every flag has one row', () => {
 
 test('members accept exactly the environment variables that the page lists', () => {
   const variables = (names: string[]) => Object.fromEntries(names.map((name) => [`POLDER_${variableName(name)}`, '1']));
-  const listed = fields.filter(findOption).map(attributeName);
-  expect(findUnknownVariables(variables(listed))).toEqual([]);
-  const others = variables(fields.filter((field) => !listed.includes(field)));
+  const documentedNames = fields.filter(findOption).map(attributeName);
+  expect(findUnknownVariables(variables(documentedNames))).toEqual([]);
+  const others = variables(fields.filter((field) => !documentedNames.includes(field)));
   expect(findUnknownVariables(others)).toEqual(Object.keys(others));
 });
 
 test('the defaults in the help texts match the members’ defaults', () => {
   const { cluster, logLevel } = resolveServeConfig({ name: 'a', data: 'a', members: 'a=1@a:1/a:2' }, {});
-  const used = {
+  const actualDefaults = {
     cluster,
     logLevel,
     quotaBytes: SECTIONS['Data']?.['quotaBytes']?.default?.split(';')[0],
     maxTxnOps: `${MAX_TXN_OPS}`,
     maxRequestBytes: `${MAX_REQUEST_BYTES / MIB} MiB`,
   };
-  expect(Object.fromEntries(Object.keys(used).map((field) => [field, documentedDefault(findOption(field))]))).toEqual(
-    used,
+  expect(Object.fromEntries(Object.keys(actualDefaults).map((field) => [field, documentedDefault(findOption(field))]))).toEqual(
+    actualDefaults,
   );
 });
 

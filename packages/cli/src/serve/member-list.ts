@@ -25,17 +25,17 @@ export function parseMembers(list: string): Addresses[] {
   });
 }
 
-/** Throws if the list is invalid or lacks `self`, the member that starts. */
-export function checkMembers(members: readonly unknown[], self: string): void {
+/** Throws if the list is invalid or lacks `ownName`, the name of the member that is starting. */
+export function checkMembers(members: readonly unknown[], ownName: string): void {
   if (members.length === 0) throw usageError('Missing members. Set --members, or "members" in the --config file.');
   if (members.length > MAX_MEMBERS) throw usageError(`A cluster can have at most ${MAX_MEMBERS} members.`);
   for (const member of members) checkMember(member);
-  const named = members as Addresses[];
-  if (new Set(named.map((each) => each.name)).size !== named.length)
+  const validMembers = members as Addresses[];
+  if (new Set(validMembers.map((each) => each.name)).size !== validMembers.length)
     throw usageError('Two members have the same name.');
-  if (new Set(named.map((each) => each.id)).size !== named.length) throw usageError('Two members have the same ID.');
-  if (!named.some((each) => each.name === self)) {
-    throw usageError(`"${self}" is not in the list of members: ${named.map((each) => each.name).join(', ')}.`);
+  if (new Set(validMembers.map((each) => each.id)).size !== validMembers.length) throw usageError('Two members have the same ID.');
+  if (!validMembers.some((each) => each.name === ownName)) {
+    throw usageError(`"${ownName}" is not in the list of members: ${validMembers.map((each) => each.name).join(', ')}.`);
   }
 }
 
@@ -48,9 +48,9 @@ function checkMember(member: unknown): void {
   const { name, id, peerHost, peerPort, clientHost, clientPort } = member as Partial<Addresses>;
   const isPort = (value: unknown): boolean => Number.isInteger(value) && Number(value) > 0 && Number(value) <= 65_535;
   if (typeof name !== 'string' || name === '') throw usageError('A member has no name.');
-  const unknown = Object.keys(member).find((field) => !FIELDS.includes(field));
-  if (unknown !== undefined)
-    throw usageError(`${name} has the unknown field "${unknown}". The fields are ${FIELDS.join(', ')}.`);
+  const unknownField = Object.keys(member).find((field) => !FIELDS.includes(field));
+  if (unknownField !== undefined)
+    throw usageError(`${name} has the unknown field "${unknownField}". The fields are ${FIELDS.join(', ')}.`);
   if (!Number.isInteger(id) || Number(id) < 1) throw usageError(`The ID of ${name} must be a positive integer.`);
   if (typeof peerHost !== 'string' || typeof clientHost !== 'string')
     throw usageError(`${name} has no peerHost or no clientHost.`);

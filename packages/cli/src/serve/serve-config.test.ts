@@ -5,7 +5,7 @@ import { expect, test } from 'vitest';
 import { findUnknownVariables, resolveServeConfig } from './serve-config.ts';
 import { FIELDS } from './settings.ts';
 
-const LIST = 'm1=1@10.0.0.1:2380/10.0.0.1:2379,m2=2@[::1]:2380/m2.example:2379';
+const MEMBER_LIST = 'm1=1@10.0.0.1:2380/10.0.0.1:2379,m2=2@[::1]:2380/m2.example:2379';
 const MEMBERS = [
   { name: 'm1', id: 1, peerHost: '10.0.0.1', peerPort: 2380, clientHost: '10.0.0.1', clientPort: 2379 },
   { name: 'm2', id: 2, peerHost: '::1', peerPort: 2380, clientHost: 'm2.example', clientPort: 2379 },
@@ -20,7 +20,7 @@ function fromFile(config: object, flags: object = {}, environment: NodeJS.Proces
 }
 
 test('a file has the members as a string, as on the command line, or as objects', () => {
-  expect(fromFile({ ...VALID_CONFIG, members: LIST }).members).toEqual(MEMBERS);
+  expect(fromFile({ ...VALID_CONFIG, members: MEMBER_LIST }).members).toEqual(MEMBERS);
   expect(fromFile(VALID_CONFIG).members).toEqual(MEMBERS);
 });
 
@@ -33,11 +33,11 @@ test('flags override the environment, which overrides the file', () => {
 });
 
 test('warns about unknown variables, unless Kubernetes has set them', () => {
-  const without = ['timing', 'leaseReads', 'registers', 'eventLogBytes', 'dataDirectory'];
-  const fields = FIELDS.filter((field) => !without.includes(field));
+  const fieldsWithoutVariable = ['timing', 'leaseReads', 'registers', 'eventLogBytes', 'dataDirectory'];
+  const fields = FIELDS.filter((field) => !fieldsWithoutVariable.includes(field));
   const settings = fields.map((field) => `POLDER_${field.replace(/[A-Z]/g, (letter) => `_${letter}`).toUpperCase()}`);
   const others = ['POLDER_DATA', 'POLDER_CONFIG', 'POLDER_ENDPOINTS', 'POLDER_USER', 'POLDER_PASSWORD', 'PATH'];
-  const known = {
+  const knownVariables = {
     ...Object.fromEntries([...settings, ...others].map((name) => [name, 'x'])),
     POLDER_SERVICE_HOST: '10.0.0.7',
     POLDER_SERVICE_PORT: '2379',
@@ -50,11 +50,11 @@ test('warns about unknown variables, unless Kubernetes has set them', () => {
     POLDER_CLIENT_SERVICE_HOST: '10.0.0.8',
     POLDER_CLIENT_PORT: 'tcp://10.0.0.8:2379',
   };
-  expect(findUnknownVariables(known)).toEqual([]);
-  const unknown = { POLDER_TRUSTED_CA: 'secret.crt', POLDER_LEASE_READS: 'true' };
-  expect(findUnknownVariables({ ...known, ...unknown })).toEqual(Object.keys(unknown));
+  expect(findUnknownVariables(knownVariables)).toEqual([]);
+  const unknownVariables = { POLDER_TRUSTED_CA: 'secret.crt', POLDER_LEASE_READS: 'true' };
+  expect(findUnknownVariables({ ...knownVariables, ...unknownVariables })).toEqual(Object.keys(unknownVariables));
   const warnings: string[] = [];
-  resolveServeConfig({ name: 'm1', data: 'x', members: LIST }, unknown, (message) => warnings.push(message));
+  resolveServeConfig({ name: 'm1', data: 'x', members: MEMBER_LIST }, unknownVariables, (message) => warnings.push(message));
   expect(warnings).toEqual([
     expect.stringContaining('Unknown environment variables: POLDER_TRUSTED_CA, POLDER_LEASE_READS.'),
   ]);
@@ -71,10 +71,10 @@ test('rejects a field of the wrong type, and names it', () => {
   // The member itself checks these fields.
   const others = ['registers', 'autoCompactionRetention'];
   for (const field of FIELDS.filter((each) => !others.includes(each))) {
-    const wrong = { ...VALID_CONFIG, [field]: { strange: true } };
-    expect(() => fromFile(wrong), field).toThrow(field);
+    const invalidFields = { ...VALID_CONFIG, [field]: { strange: true } };
+    expect(() => fromFile(invalidFields), field).toThrow(field);
   }
-  for (const [wrong, message] of [
+  for (const [invalidFields, message] of [
     [{ quotaBytes: true }, 'quotaBytes is true. It must be a number of bytes.'],
     [{ quotaBytes: '' }, 'quotaBytes is "". It must be a number of bytes.'],
     [{ name: 7 }, 'name is 7. It must be text.'],
@@ -84,6 +84,6 @@ test('rejects a field of the wrong type, and names it', () => {
     [{ members: [{ ...MEMBERS[0], peerport: 1 }] }, 'm1 has the unknown field "peerport"'],
     [{ members: 'm1' }, 'Invalid member "m1". Use name=id@'],
   ] as const) {
-    expect(() => fromFile({ ...VALID_CONFIG, ...wrong }), message).toThrow(message);
+    expect(() => fromFile({ ...VALID_CONFIG, ...invalidFields }), message).toThrow(message);
   }
 });

@@ -4,8 +4,8 @@ import { messageOf } from '../exit-code.ts';
 import { readTextFile } from '../files/text-file.ts';
 import { checkMembers, usageError } from './member-list.ts';
 import { FIELDS, readSetting, type Setting } from './settings.ts';
-import { signingConfig } from './signing-config.ts';
-import { type TlsField, tlsConfig, variableName } from './tls-config.ts';
+import { buildSigningConfig } from './signing-config.ts';
+import { type TlsField, buildTlsConfig, variableName } from './tls-config.ts';
 
 /** Settings that have neither a flag nor an environment variable. */
 const FILE_ONLY = ['timing', 'leaseReads', 'registers', 'eventLogBytes'] as const;
@@ -31,65 +31,65 @@ export function resolveServeConfig(
   environment: NodeJS.ProcessEnv,
   warn: (message: string) => void = () => {},
 ): MemberConfig {
-  const unknown = findUnknownVariables(environment);
-  if (unknown.length > 0) {
+  const unknownVariables = findUnknownVariables(environment);
+  if (unknownVariables.length > 0) {
     const advice = 'Each flag has a variable of the same name, such as POLDER_TRUSTED_CA_FILE for --trusted-ca-file.';
-    warn(`warning: Unknown environment variables: ${unknown.join(', ')}. ${advice}`);
+    warn(`warning: Unknown environment variables: ${unknownVariables.join(', ')}. ${advice}`);
   }
-  const variable = (name: string): string | undefined => {
+  const readVariable = (name: string): string | undefined => {
     const value = environment[`${PREFIX}${name}`];
     return value === '' ? undefined : value;
   };
-  const path = flags.config ?? variable('CONFIG');
+  const path = flags.config ?? readVariable('CONFIG');
   const file = path === undefined ? {} : readConfigFile(path);
-  const given = (field: Exclude<Setting, FileOnly | 'dataDirectory'>): unknown =>
-    readSetting(field, flags[field] ?? variable(variableName(field)) ?? file[field]);
-  const keyPath = (field: 'signingKeyFile' | 'publicKeysFile') => given(field) as string | undefined;
-  const inFile = (field: FileOnly): unknown => readSetting(field, file[field]);
-  const slowRequestMs = given('slowRequestMs');
+  const resolveSetting = (field: Exclude<Setting, FileOnly | 'dataDirectory'>): unknown =>
+    readSetting(field, flags[field] ?? readVariable(variableName(field)) ?? file[field]);
+  const keyPath = (field: 'signingKeyFile' | 'publicKeysFile') => resolveSetting(field) as string | undefined;
+  const readFileSetting = (field: FileOnly): unknown => readSetting(field, file[field]);
+  const slowRequestMs = resolveSetting('slowRequestMs');
   const config = {
-    name: requireSetting('name', 'member name', '--name', given('name')),
-    cluster: given('cluster') ?? 'polder',
-    members: given('members') ?? [],
-    join: given('join') ?? false,
+    name: requireSetting('name', 'member name', '--name', resolveSetting('name')),
+    cluster: resolveSetting('cluster') ?? 'polder',
+    members: resolveSetting('members') ?? [],
+    join: resolveSetting('join') ?? false,
     dataDirectory: requireSetting(
       'dataDirectory',
       'data directory',
       '--data',
-      readSetting('dataDirectory', flags.data ?? variable('DATA') ?? file['dataDirectory']),
+      readSetting('dataDirectory', flags.data ?? readVariable('DATA') ?? file['dataDirectory']),
     ),
-    breakable: given('breakable') ?? false,
-    logLevel: given('logLevel') ?? 'info',
-    leaseReads: inFile('leaseReads') ?? false,
-    ...tlsConfig((field) => flags[field] ?? variable(variableName(field)) ?? file[field]),
+    breakable: resolveSetting('breakable') ?? false,
+    logLevel: resolveSetting('logLevel') ?? 'info',
+    leaseReads: readFileSetting('leaseReads') ?? false,
+    ...buildTlsConfig((field) => flags[field] ?? readVariable(variableName(field)) ?? file[field]),
     ...omitUndefined({
       // A value of 0 disables the slow-request log.
       slowRequestMs: slowRequestMs === 0 ? null : slowRequestMs,
-      eventLog: eventLog(given('eventLog'), inFile('eventLogBytes')),
-      autoReplace: given('autoReplace'),
-      replace: given('replace'),
-      timing: inFile('timing'),
-      consensus: given('consensus'),
-      ...signingConfig(keyPath('signingKeyFile'), keyPath('publicKeysFile')),
-      storage: given('storage'),
-      quotaBytes: given('quotaBytes'),
-      autoCompactionMode: given('autoCompactionMode'),
-      autoCompactionRetention: given('autoCompactionRetention'),
-      maxTxnOps: given('maxTxnOps'),
-      maxRequestBytes: given('maxRequestBytes'),
-      maxConnections: given('maxConnections'),
-      cors: given('cors'),
-      listenClientUrls: given('listenClientUrls'),
-      listenPeerUrls: given('listenPeerUrls'),
-      listenMetricsUrls: given('listenMetricsUrls'),
+      eventLog: buildEventLogConfig(resolveSetting('eventLog'), readFileSetting('eventLogBytes')),
+      autoReplace: resolveSetting('autoReplace'),
+      replace: resolveSetting('replace'),
+      timing: readFileSetting('timing'),
+      consensus: resolveSetting('consensus'),
+      ...buildSigningConfig(keyPath('signingKeyFile'), keyPath('publicKeysFile')),
+      storage: resolveSetting('storage'),
+      quotaBytes: resolveSetting('quotaBytes'),
+      autoCompactionMode: resolveSetting('autoCompactionMode'),
+      autoCompactionRetention: resolveSetting('autoCompactionRetention'),
+      maxTxnOps: resolveSetting('maxTxnOps'),
+      maxRequestBytes: resolveSetting('maxRequestBytes'),
+      maxConnections: resolveSetting('maxConnections'),
+      cors: resolveSetting('cors'),
+      listenClientUrls: resolveSetting('listenClientUrls'),
+      listenPeerUrls: resolveSetting('listenPeerUrls'),
+      listenMetricsUrls: resolveSetting('listenMetricsUrls'),
       watchProgressNotifyInterval:
-        given('watchProgressNotifyInterval') ?? flags.experimentalWatchProgressNotifyInterval,
-      authToken: given('authToken'),
-      authTokenTtl: given('authTokenTtl'),
-      maxConcurrentStreams: given('maxConcurrentStreams'),
-      hostWhitelist: given('hostWhitelist'),
-      maxWatches: given('maxWatches'),
-      registers: inFile('registers'),
+        resolveSetting('watchProgressNotifyInterval') ?? flags.experimentalWatchProgressNotifyInterval,
+      authToken: resolveSetting('authToken'),
+      authTokenTtl: resolveSetting('authTokenTtl'),
+      maxConcurrentStreams: resolveSetting('maxConcurrentStreams'),
+      hostWhitelist: resolveSetting('hostWhitelist'),
+      maxWatches: resolveSetting('maxWatches'),
+      registers: readFileSetting('registers'),
     }),
   };
   checkMembers(config.members as readonly unknown[], config.name);
@@ -101,17 +101,17 @@ export function findUnknownVariables(environment: NodeJS.ProcessEnv): string[] {
   // The variable of dataDirectory is named after its flag.
   const excluded: readonly string[] = [...FILE_ONLY, 'dataDirectory'];
   const settings = FIELDS.filter((field) => !excluded.includes(field)).map(variableName);
-  const known = new Set([...settings, ...CLIENT_VARIABLES, 'CONFIG', 'DATA'].map((name) => `${PREFIX}${name}`));
+  const knownNames = new Set([...settings, ...CLIENT_VARIABLES, 'CONFIG', 'DATA'].map((name) => `${PREFIX}${name}`));
   return Object.entries(environment).flatMap(([name, value = '']) => {
-    const isKnown = !name.startsWith(PREFIX) || value === '' || known.has(name);
+    const isKnown = !name.startsWith(PREFIX) || value === '' || knownNames.has(name);
     return isKnown || KUBERNETES_VARIABLE.test(name) || KUBERNETES_ADDRESS.test(value) ? [] : [name];
   });
 }
 
-function requireSetting(field: string, what: string, flag: string, value: unknown): string {
+function requireSetting(field: string, description: string, flag: string, value: unknown): string {
   if (typeof value === 'string') return value;
   throw usageError(
-    `Missing ${what}. Set ${flag}, or "${field}" in the --config file. To try Polder on one machine, run: polder up`,
+    `Missing ${description}. Set ${flag}, or "${field}" in the --config file. To try Polder on one machine, run: polder up`,
   );
 }
 
@@ -120,7 +120,7 @@ function omitUndefined(settings: Readonly<Record<string, unknown>>): Record<stri
   return Object.fromEntries(Object.entries(settings).filter(([, value]) => value !== undefined));
 }
 
-function eventLog(file: unknown, maxBytes: unknown): object | undefined {
+function buildEventLogConfig(file: unknown, maxBytes: unknown): object | undefined {
   if (file !== undefined) return maxBytes === undefined ? { file } : { file, maxBytes };
   if (maxBytes !== undefined) throw usageError('eventLogBytes needs an event log. Set eventLog, too.');
   return undefined;

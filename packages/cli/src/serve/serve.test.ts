@@ -7,7 +7,7 @@ import { expect, test } from 'vitest';
 import { memberError, serve } from './serve.ts';
 import { resolveServeConfig } from './serve-config.ts';
 
-test('a failed start names the error code to look up in OPERATIONS', async () => {
+test('a failed start names the error code to look up in the documentation', async () => {
   const directory = temporaryDirectory();
   const data = join(directory, 'file');
   writeFileSync(data, '');
@@ -39,12 +39,12 @@ test.each([
 test('SIGTERM aborts a start that waits for admission, without an error', async () => {
   const members = await loopbackMembers(2);
   const lines: string[] = [];
-  const before = process.listeners('SIGTERM');
+  const existingListeners = process.listeners('SIGTERM');
   const logTo = {
     write: (line: string): void => {
       lines.push(line);
       // Calls only the listener of `serve`, because the test runner has its own.
-      const [listener] = process.listeners('SIGTERM').filter((each) => !before.includes(each));
+      const [listener] = process.listeners('SIGTERM').filter((each) => !existingListeners.includes(each));
       if (line.includes('AwaitsAdmission')) listener?.('SIGTERM');
     },
   };

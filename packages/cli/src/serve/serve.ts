@@ -9,11 +9,14 @@ import { collectGarbageOnceStarted, tuneV8 } from './tune-v8.ts';
 /** Hooks for programs that extend `polder serve`. */
 export interface ServeHooks {
   readonly environment?: MemberEnvironment;
-  /** Called again after each step of a replacement that restarts the member. */
+  /** Called when the member has started, and again whenever it restarts while rejoining the cluster as a new member. */
   readonly onStarted?: (member: Member) => void;
 }
 
-/** Runs one member until it is asked to stop, or until it fails in a way that self-replacement cannot repair. */
+/**
+ * Runs one member until it is asked to stop, or until it fails in a way that it cannot repair by rejoining as a new
+ * member.
+ */
 export async function serve(config: MemberConfig, stopWithStdin: boolean, hooks: ServeHooks = {}): Promise<void> {
   tuneV8();
   const stop = new StopRequest(config.name, stopWithStdin);
@@ -29,19 +32,19 @@ async function serveUntil(stop: StopRequest, config: MemberConfig, hooks: ServeH
   const environment = { ...hooks.environment, signal: stop.signal };
   let member = await systemd.whenStarted(startOrAbort(config, environment));
   collectGarbageOnceStarted();
-  for (let current = config; member !== null; member = await startOrAbort(current, environment)) {
+  for (let currentConfig = config; member !== null; member = await startOrAbort(currentConfig, environment)) {
     hooks.onStarted?.(member);
-    const ended = await Promise.race([stop.asked, member.stopped]);
-    if (ended === 'asked') {
+    const outcome = await Promise.race([stop.asked, member.stopped]);
+    if (outcome === 'asked') {
       await systemd.stopping();
       await member.close();
       if (errorCode(await member.stopped) === 'CloseTimeout') stop.killProcess();
       return;
     }
-    if (ended === null) return;
-    const next = optionsToRejoin(current, ended);
-    if (next === null) throw memberError(`${config.name} stopped`, ended);
-    current = next;
+    if (outcome === null) return;
+    const rejoinConfig = optionsToRejoin(currentConfig, outcome);
+    if (rejoinConfig === null) throw memberError(`${config.name} stopped`, outcome);
+    currentConfig = rejoinConfig;
   }
 }
 
@@ -70,11 +73,11 @@ function makeDataDirectory(path: string): void {
 }
 
 /** Creates an error that names the code, because docs/TROUBLESHOOTING.md says what to do for each code. */
-export function memberError(what: string, error: unknown): CommandError {
+export function memberError(summary: string, error: unknown): CommandError {
   const code = errorCode(error);
   // The message of a PolderError includes its cause.
-  const why = error instanceof PolderError ? error.message : messageOf(error);
-  const text = `${what}${code === null ? '' : ` (${code})`}: ${why}`;
+  const reason = error instanceof PolderError ? error.message : messageOf(error);
+  const text = `${summary}${code === null ? '' : ` (${code})`}: ${reason}`;
   return new CommandError(code === 'Removed' ? ExitCode.removed : ExitCode.failure, text, { cause: error });
 }
 

@@ -11,14 +11,14 @@ interface SettingType {
   readonly read: (value: unknown) => unknown;
 }
 
-const TEXT: SettingType = {
+const STRING: SettingType = {
   wanted: 'text',
   read: (value) => (typeof value === 'string' && value !== '' ? value : undefined),
 };
-const PATH: SettingType = { ...TEXT, wanted: 'the path of a file' };
-const FLAG: SettingType = { wanted: 'true or false', read: (value) => FLAGS.get(value) };
-const FLAGS = new Map<unknown, boolean>([true, 'true', '1'].map((value) => [value, true]));
-for (const value of [false, 'false', '0']) FLAGS.set(value, false);
+const PATH: SettingType = { ...STRING, wanted: 'the path of a file' };
+const BOOLEAN: SettingType = { wanted: 'true or false', read: (value) => BOOLEAN_VALUES.get(value) };
+const BOOLEAN_VALUES = new Map<unknown, boolean>([true, 'true', '1'].map((value) => [value, true]));
+for (const value of [false, 'false', '0']) BOOLEAN_VALUES.set(value, false);
 /** Accepts any value, because the member validates it. */
 const ANYTHING: SettingType = { wanted: 'anything', read: (value) => value };
 
@@ -28,26 +28,26 @@ const MEMBERS: SettingType = {
 };
 
 /** A comma-separated string, or an array of strings. The member itself validates each. */
-function list(what: string): SettingType {
+function listOf(description: string): SettingType {
   return {
-    wanted: `${what}, separated by commas, or an array of them`,
+    wanted: `${description}, separated by commas, or an array of them`,
     read: (value) => (typeof value === 'string' ? value.split(',') : Array.isArray(value) ? value : undefined),
   };
 }
 
 const SETTINGS = {
-  name: TEXT,
-  cluster: TEXT,
+  name: STRING,
+  cluster: STRING,
   members: MEMBERS,
-  join: FLAG,
-  autoReplace: FLAG,
-  replace: FLAG,
-  dataDirectory: { ...TEXT, wanted: 'the path of a directory' },
-  breakable: FLAG,
+  join: BOOLEAN,
+  autoReplace: BOOLEAN,
+  replace: BOOLEAN,
+  dataDirectory: { ...STRING, wanted: 'the path of a directory' },
+  breakable: BOOLEAN,
   logLevel: oneOf(LOG_LEVELS),
   slowRequestMs: integer(0, 'a number of milliseconds, or 0 for none'),
   timing: timing(),
-  leaseReads: FLAG,
+  leaseReads: BOOLEAN,
   consensus: oneOf(Object.keys(PROTOCOLS)),
   signingKeyFile: PATH,
   publicKeysFile: PATH,
@@ -58,15 +58,15 @@ const SETTINGS = {
   maxTxnOps: integer(1, 'a number of operations'),
   maxRequestBytes: integer(1, 'a number of bytes'),
   maxConnections: integer(1, 'a number of connections'),
-  cors: list('origins such as https://console.example'),
-  listenClientUrls: list('a URL such as http://0.0.0.0:2379'),
-  listenPeerUrls: list('a URL such as http://0.0.0.0:2380'),
-  listenMetricsUrls: list('URLs such as http://0.0.0.0:2381'),
-  watchProgressNotifyInterval: { ...TEXT, wanted: 'a duration such as 1m' },
-  authToken: { ...TEXT, wanted: 'simple, or jwt,sign-method=RS256,priv-key=FILE,…' },
+  cors: listOf('origins such as https://console.example'),
+  listenClientUrls: listOf('a URL such as http://0.0.0.0:2379'),
+  listenPeerUrls: listOf('a URL such as http://0.0.0.0:2380'),
+  listenMetricsUrls: listOf('URLs such as http://0.0.0.0:2381'),
+  watchProgressNotifyInterval: { ...STRING, wanted: 'a duration such as 1m' },
+  authToken: { ...STRING, wanted: 'simple, or jwt,sign-method=RS256,priv-key=FILE,…' },
   authTokenTtl: integer(1, 'a number of seconds'),
   maxConcurrentStreams: integer(1, 'a number of calls'),
-  hostWhitelist: list('host names such as db1.example'),
+  hostWhitelist: listOf('host names such as db1.example'),
   maxWatches: integer(1, 'a number of watches'),
   registers: ANYTHING,
   eventLog: PATH,
@@ -82,13 +82,13 @@ export const FIELDS: readonly string[] = [...Object.keys(SETTINGS), ...TLS_FIELD
 export function readSetting(setting: Setting, value: unknown): unknown {
   if (value === undefined || value === null) return undefined;
   const { wanted, read }: SettingType = SETTINGS[setting];
-  const found = read(value);
-  if (found === undefined) throw usageError(`${setting} is ${JSON.stringify(value)}. It must be ${wanted}.`);
-  return found;
+  const parsed = read(value);
+  if (parsed === undefined) throw usageError(`${setting} is ${JSON.stringify(value)}. It must be ${wanted}.`);
+  return parsed;
 }
 
-function oneOf(words: readonly string[]): SettingType {
-  return { wanted: `one of ${words.join(', ')}`, read: (value) => words.find((word) => word === value) };
+function oneOf(choices: readonly string[]): SettingType {
+  return { wanted: `one of ${choices.join(', ')}`, read: (value) => choices.find((word) => word === value) };
 }
 
 /** Accepts numbers, and digits from flags and the environment. */

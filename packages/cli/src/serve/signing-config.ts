@@ -4,12 +4,12 @@ import { readTextFile } from '../files/text-file.ts';
 import { usageError } from './member-list.ts';
 
 /** A name and a key in base64, separated by spaces. */
-const LINE = /^(\S+)\s+([A-Za-z0-9+/=]+)$/;
+const KEY_LINE = /^(\S+)\s+([A-Za-z0-9+/=]+)$/;
 
 /**
  * `keyFile` holds the member's private key. `publicKeysFile` has one line per key: a member's name and its public key.
  */
-export function signingConfig(
+export function buildSigningConfig(
   keyFile: string | undefined,
   publicKeysFile: string | undefined,
 ): Pick<MemberConfig, 'signing'> {
@@ -26,9 +26,9 @@ function readPublicKeys(path: string): Record<string, string[]> {
   for (const [i, line] of readKeyFile(path)
     .split(/\r\n|\n|\r/)
     .entries()) {
-    const words = line.trim();
-    if (words === '' || words.startsWith('#')) continue;
-    const [, name, key] = LINE.exec(words) ?? [];
+    const trimmedLine = line.trim();
+    if (trimmedLine === '' || trimmedLine.startsWith('#')) continue;
+    const [, name, key] = KEY_LINE.exec(trimmedLine) ?? [];
     if (name === undefined || key === undefined) {
       throw usageError(
         `Line ${i + 1} of ${path} must be the name of a member and its public key, such as: m1 MCowBQYDK2Vw...`,

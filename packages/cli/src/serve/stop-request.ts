@@ -34,8 +34,8 @@ export class StopRequest {
 
   /** Ends a process whose disk hangs. `process.exit` cannot, because it joins libuv's threads, and one of them is blocked. */
   killProcess(): never {
-    const why = 'did not release its files in time (CloseTimeout), so the process kills itself';
-    process.stderr.write(`error: ${this.#name} ${why}. No acknowledged write is lost. Check the disk.\n`);
+    const problem = 'did not release its files in time (CloseTimeout), so the process kills itself';
+    process.stderr.write(`error: ${this.#name} ${problem}. No acknowledged write is lost. Check the disk.\n`);
     process.kill(process.pid, 'SIGKILL');
     // The first process of a container is immune to its own SIGKILL.
     return process.abort();

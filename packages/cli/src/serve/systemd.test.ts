@@ -9,15 +9,15 @@ import { Systemd } from './systemd.ts';
 const MSG_DONTWAIT = 0x40;
 
 /** Stands in for systemd. */
-class Supervisor {
+class FakeSystemd {
   readonly #library = load(null);
   readonly #socket: number;
 
   constructor(address: string) {
     this.#socket = this.#library.func('int socket(int, int, int)')(1, 2, 0) as number;
-    const to = Buffer.concat([Buffer.from(new Uint8Array(Uint16Array.of(1).buffer)), Buffer.from(address)]);
-    const bound = this.#library.func('int bind(int, const void *, uint32_t)')(this.#socket, to, to.length);
-    if (bound !== 0) throw new Error(`cannot listen on ${address}`);
+    const socketAddress = Buffer.concat([Buffer.from(new Uint8Array(Uint16Array.of(1).buffer)), Buffer.from(address)]);
+    const bindResult = this.#library.func('int bind(int, const void *, uint32_t)')(this.#socket, socketAddress, socketAddress.length);
+    if (bindResult !== 0) throw new Error(`cannot listen on ${address}`);
   }
 
   /** Returns the notifications received since the last call. */
@@ -38,55 +38,55 @@ class Supervisor {
 
 describe.runIf(process.platform === 'linux')('systemd', () => {
   let directory = '';
-  let supervisor: Supervisor;
+  let fakeSystemd: FakeSystemd;
   const address = () => join(directory, 'notify');
 
   beforeEach(() => {
     directory = temporaryDirectory();
-    supervisor = new Supervisor(address());
+    fakeSystemd = new FakeSystemd(address());
   });
   afterEach(() => {
     vi.useRealTimers();
     vi.unstubAllEnvs();
-    supervisor.close();
+    fakeSystemd.close();
   });
 
-  test('is notified when a member serves and when it stops', async () => {
+  test('systemd is notified when a member serves and when it stops', async () => {
     vi.stubEnv('NOTIFY_SOCKET', address());
     const flags = { name: 'm1', data: join(directory, 'data'), members: 'm1=1@127.0.0.1:1/127.0.0.1:2' };
     await expect(serve(resolveServeConfig({ ...flags, data: '/dev/null' }, {}), false)).rejects.toThrow('not start');
-    expect(supervisor.heard()).toEqual([]);
+    expect(fakeSystemd.heard()).toEqual([]);
     const config = { ...resolveServeConfig(flags, {}), members: [{ name: 'm1', id: 1 }], logLevel: 'silent' };
-    let first: string[] = [];
+    let startupNotifications: string[] = [];
     const onStarted = (): void => {
-      first = supervisor.heard();
+      startupNotifications = fakeSystemd.heard();
       process.emit('SIGTERM');
     };
     await serve(config, false, { onStarted });
-    expect(first).toEqual(['READY=1']);
-    expect(supervisor.heard()).toEqual(['STOPPING=1']);
+    expect(startupNotifications).toEqual(['READY=1']);
+    expect(fakeSystemd.heard()).toEqual(['STOPPING=1']);
   });
 
-  test('is asked to extend the timeout while a member starts slowly', async () => {
+  test('systemd is asked to extend the timeout while a member starts slowly', async () => {
     vi.useFakeTimers();
     let start = (): void => undefined;
     const started = new Systemd(address()).whenStarted(new Promise<void>((resolve) => (start = resolve)));
     await vi.advanceTimersByTimeAsync(25_000);
     const received: string[] = [];
     await vi.waitFor(() => {
-      received.push(...supervisor.heard());
+      received.push(...fakeSystemd.heard());
       expect(received).toEqual(['EXTEND_TIMEOUT_USEC=60000000', 'EXTEND_TIMEOUT_USEC=60000000']);
     });
     start();
     await started;
-    expect(supervisor.heard()).toEqual(['READY=1']);
+    expect(fakeSystemd.heard()).toEqual(['READY=1']);
   });
 
-  test('can be notified at an abstract socket address', async () => {
-    const abstract = new Supervisor(`\0polder-${process.pid}`);
+  test('systemd can be notified at an abstract socket address', async () => {
+    const abstractListener = new FakeSystemd(`\0polder-${process.pid}`);
     await new Systemd(`@polder-${process.pid}`).stopping();
-    expect(abstract.heard()).toEqual(['STOPPING=1']);
-    abstract.close();
+    expect(abstractListener.heard()).toEqual(['STOPPING=1']);
+    abstractListener.close();
   });
 
   test('a failed notification causes a warning', async () => {

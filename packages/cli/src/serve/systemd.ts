@@ -24,13 +24,13 @@ export class Systemd {
     this.#warn = warn;
   }
 
-  /** Sends READY=1 once `starting` has resolved, and extends the unit's start timeout until then. */
-  async whenStarted<Started>(starting: Promise<Started>): Promise<Started> {
+  /** Sends READY=1 once `startup` has resolved, and extends the unit's start timeout until then. */
+  async whenStarted<Started>(startup: Promise<Started>): Promise<Started> {
     const timer = setInterval(() => void this.#notify(`EXTEND_TIMEOUT_USEC=${EXTEND_BY_US}`), EXTEND_EVERY_MS);
     try {
-      const started = await starting;
+      const result = await startup;
       await this.#notify('READY=1');
-      return started;
+      return result;
     } finally {
       clearInterval(timer);
     }
@@ -45,10 +45,10 @@ export class Systemd {
     try {
       await send(this.#address, state);
     } catch (error) {
-      const what = `Cannot send ${state} to systemd through NOTIFY_SOCKET (${this.#address}): ${messageOf(error)}.`;
+      const problem = `Cannot send ${state} to systemd through NOTIFY_SOCKET (${this.#address}): ${messageOf(error)}.`;
       const advice =
         'A unit with Type=notify kills a member that does not report readiness. Set Type=exec in the unit.';
-      this.#warn(`warning: ${what} ${advice}`);
+      this.#warn(`warning: ${problem} ${advice}`);
     }
   }
 }
@@ -56,16 +56,16 @@ export class Systemd {
 async function send(address: string, state: string): Promise<void> {
   const { errno, load } = await import('koffi');
   const library = load(null);
-  const open = library.func('int socket(int, int, int)') as (...given: number[]) => number;
+  const open = library.func('int socket(int, int, int)') as (...args: number[]) => number;
   const close = library.func('int close(int)') as (socket: number) => number;
   const sendTo = library.func('long sendto(int, const void *, size_t, int, const void *, uint32_t)');
   const message = Buffer.from(state);
   const family = new Uint8Array(Uint16Array.of(AF_UNIX).buffer);
   // An address that begins with @ is a name in Linux's abstract socket namespace.
-  const to = Buffer.concat([family, Buffer.from(address.replace(/^@/, '\0'))]);
+  const socketAddress = Buffer.concat([family, Buffer.from(address.replace(/^@/, '\0'))]);
   const socket = open(AF_UNIX, SOCK_DGRAM, 0);
   if (socket < 0) throw new Error(getSystemErrorName(-errno()));
-  const sent = Number(sendTo(socket, message, message.length, FLAGS, to, to.length));
+  const sent = Number(sendTo(socket, message, message.length, FLAGS, socketAddress, socketAddress.length));
   const code = errno();
   close(socket);
   if (sent < 0) throw new Error(getSystemErrorName(-code));

@@ -13,12 +13,12 @@ test('reads certificates from flags and the environment, with the names of etcd'
   expect(config.clientTls).toEqual({ certFile: 'c', keyFile: 'k', trustedCaFile: 'ca', clientCertAuth: true });
   expect(config.peerTls).toEqual({ certFile: 'pc', keyFile: 'pk', trustedCaFile: 'pca' });
   expect(resolveServeConfig(MEMBER, {})).not.toHaveProperty('clientTls');
-  const lists = resolveServeConfig({ ...flags, clientCrlFile: 'crl', peerCrlFile: 'pcrl' }, environment);
-  expect([lists.clientTls?.crlFile, lists.peerTls?.crlFile]).toEqual(['crl', 'pcrl']);
-  const names = { clientCertAllowedHostname: 'app', peerCertAllowedCn: 'm', cipherSuites: 'TLS_A,TLS_B' };
-  const rules = resolveServeConfig({ ...flags, ...names }, environment);
+  const withCrls = resolveServeConfig({ ...flags, clientCrlFile: 'crl', peerCrlFile: 'pcrl' }, environment);
+  expect([withCrls.clientTls?.crlFile, withCrls.peerTls?.crlFile]).toEqual(['crl', 'pcrl']);
+  const restrictions = { clientCertAllowedHostname: 'app', peerCertAllowedCn: 'm', cipherSuites: 'TLS_A,TLS_B' };
+  const withRestrictions = resolveServeConfig({ ...flags, ...restrictions }, environment);
   const cipherSuites = ['TLS_A', 'TLS_B'];
-  expect(rules).toMatchObject({
+  expect(withRestrictions).toMatchObject({
     clientTls: { allowedHostname: 'app', cipherSuites },
     peerTls: { allowedCn: 'm', cipherSuites },
   });

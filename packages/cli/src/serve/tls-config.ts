@@ -24,7 +24,7 @@ export type TlsField = (typeof TLS_FIELDS)[number];
 
 type SettingReader = (field: TlsField) => unknown;
 
-export function tlsConfig(readSetting: SettingReader): Pick<MemberConfig, 'clientTls' | 'peerTls'> {
+export function buildTlsConfig(readSetting: SettingReader): Pick<MemberConfig, 'clientTls' | 'peerTls'> {
   const clientTls = withRestrictions(
     readSetting,
     readTlsFiles(readSetting, ['certFile', 'keyFile', 'trustedCaFile', 'clientCrlFile', 'clientCertAuth']),
@@ -69,7 +69,10 @@ function readTlsFiles(readSetting: SettingReader, fields: readonly [TlsField, Tl
   };
 }
 
-/** Adds restrictions on the other side's certificate, and the cipher suites, which are the same for both ports. */
+/**
+ * Adds restrictions on the remote side's certificate, and the cipher suites, which are the same for the client and peer
+ * ports.
+ */
 function withRestrictions<Files extends object>(
   readSetting: SettingReader,
   files: Files | null,
@@ -108,8 +111,8 @@ function parseBoolean(field: TlsField, value: unknown): boolean {
   throw new CommandError(ExitCode.unknown, `${field} must be true or false.`);
 }
 
-function missingSettingError(field: TlsField, why: string): CommandError {
-  return new CommandError(ExitCode.unknown, `${field} is missing: ${why}. Set --${joinWords(field, '-')}.`);
+function missingSettingError(field: TlsField, reason: string): CommandError {
+  return new CommandError(ExitCode.unknown, `${field} is missing: ${reason}. Set --${joinWords(field, '-')}.`);
 }
 
 /** The environment variable of a setting, without the prefix POLDER_. */
@@ -117,6 +120,6 @@ export function variableName(field: string): string {
   return joinWords(field, '_').toUpperCase();
 }
 
-function joinWords(field: string, dash: string): string {
-  return field.replace(/[A-Z]/g, (letter) => `${dash}${letter.toLowerCase()}`);
+function joinWords(field: string, separator: string): string {
+  return field.replace(/[A-Z]/g, (letter) => `${separator}${letter.toLowerCase()}`);
 }

@@ -32,22 +32,22 @@ function writeFile(name: string, content: string): string {
 
 test('wrong usage exits with 2, explains on stderr what to do and prints no data', async () => {
   const trace = { polder: 'trace', version: 1, scenario: 'mine', seed: 1, members: 3, troubleUs: 1 };
-  const mine = writeFile('mine.trace.json', JSON.stringify({ ...trace, script: [], frames: [], hashes: [] }));
-  const garbage = writeFile('garbage.json', '{"polder":"something else"}');
+  const customTrace = writeFile('mine.trace.json', JSON.stringify({ ...trace, script: [], frames: [], hashes: [] }));
+  const invalidFile = writeFile('garbage.json', '{"polder":"something else"}');
   for (const [args, message] of [
     [['hunt'], 'Set one, such as --seeds 1000 or --for 10m'],
     [['hunt', '--seeds', '0'], 'integer from 1'],
     [['hunt', '--for', '10'], 'such as 30s, 10m or 2h'],
     [['hunt', '--seeds', '1', '--threads', '0'], 'integer from 1 to 256'],
     [['hunt', '--seeds', '1', '--protocol', 'gossip'], 'Allowed choices are paxos'],
-    [['hunt', '--seeds', '1', '--protocol', 'raft', '--scenario', garbage], 'not both'],
+    [['hunt', '--seeds', '1', '--protocol', 'raft', '--scenario', invalidFile], 'not both'],
     [['hunt', '--seeds', '1', '--scenario', '/nowhere/mine.ts'], '/nowhere/mine.ts does not exist'],
     [['hunt', '--seeds', '1', '--export', 'mine'], '--export requires --scenario'],
-    [['hunt', '--seeds', '1', '--resume', garbage], 'was not written by "polder hunt --resume"'],
+    [['hunt', '--seeds', '1', '--resume', invalidFile], 'was not written by "polder hunt --resume"'],
     [['replay', '/nowhere/x.trace.json'], 'Cannot read /nowhere/x.trace.json: no such file or directory\n'],
-    [['replay', garbage], 'does not say "polder": "trace"'],
-    [['replay', mine], 'scenario "mine", which is not built in. Add its file with --scenario'],
-    [['replay', mine, '--out', 'x'], '--out requires --shrink'],
+    [['replay', invalidFile], 'does not say "polder": "trace"'],
+    [['replay', customTrace], 'scenario "mine", which is not built in. Add its file with --scenario'],
+    [['replay', customTrace, '--out', 'x'], '--out requires --shrink'],
     [['sim', '--members', '32'], 'integer from 1 to 31'],
     [['sim', '--for', 'long'], 'such as 30s'],
     [['zoo', '--bug', 'unicorn'], 'Unknown bug "unicorn". Use one of '],
@@ -66,10 +66,10 @@ test('rejects an export that is not a scenario, and lists those that are', async
     'export default 1; export const one = { spec: 1, run: 1, record: 1, replay: 1, shrink: 1 };',
   );
   await expect(loadScenario({ type: 'file', path, exported: 'default' })).rejects.toThrow('--export could name one');
-  const broken = writeFile('broken.mjs', 'throw new Error("out of order")');
-  await expect(loadScenario({ type: 'file', path: broken, exported: 'default' })).rejects.toThrow('out of order');
+  const throwingModule = writeFile('broken.mjs', 'throw new Error("out of order")');
+  await expect(loadScenario({ type: 'file', path: throwingModule, exported: 'default' })).rejects.toThrow('out of order');
 });
 
-test('the scenario "raft" is the general campaign', async () => {
+test('the scenario "raft" is Raft’s general random-fault scenario', async () => {
   expect((await loadScenario({ type: 'builtIn', name: 'raft' })).name).toBe(generalRaft().name);
 });

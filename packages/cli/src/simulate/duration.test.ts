@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { formatDuration, grouped, parseDurationFlag } from './duration.ts';
+import { formatDuration, formatCount, parseDurationFlag } from './duration.ts';
 
 test('parses durations with units, and formats them so that they parse again', () => {
   for (const [text, ms] of [
@@ -23,5 +23,5 @@ test('rejects durations without a unit, and negative, zero and very long ones', 
 });
 
 test('groups the digits of large numbers', () => {
-  expect([0, 999, 1_000, 1_234_567].map(grouped)).toEqual(['0', '999', '1,000', '1,234,567']);
+  expect([0, 999, 1_000, 1_234_567].map(formatCount)).toEqual(['0', '999', '1,000', '1,234,567']);
 });

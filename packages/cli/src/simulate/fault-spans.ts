@@ -5,20 +5,20 @@ import { describeFault, FAULTS, type Fault, isRepair, membersOf, type RunReport 
 type OpenSpan = FaultSpan & { readonly until: string };
 
 /** Returns the spans, sorted by start time. A fault that is never repaired lasts until the end of the run. */
-export function faultSpans(faultTimes: RunReport['faultTimes']): FaultSpan[] {
+export function computeFaultSpans(faultTimes: RunReport['faultTimes']): FaultSpan[] {
   const spans: FaultSpan[] = [];
-  let open: OpenSpan[] = [];
+  let openSpans: OpenSpan[] = [];
   for (const { atUs, fault } of faultTimes) {
-    const isOver = (span: OpenSpan): boolean => endsFault(fault, span.until, span.members);
-    for (const span of open) if (isOver(span)) spans.push(closeSpan(span, atUs));
-    open = open.filter((span) => !isOver(span));
+    const isEnded = (span: OpenSpan): boolean => endsFault(fault, span.until, span.members);
+    for (const span of openSpans) if (isEnded(span)) spans.push(closeSpan(span, atUs));
+    openSpans = openSpans.filter((span) => !isEnded(span));
     if (isRepair(fault)) continue;
     const { kind, until } = FAULTS[fault.type];
     const span = { label: describeFault(fault), fromUs: atUs, toUs: null, members: membersOf(fault), kind };
     if (until === undefined) spans.push({ ...span, toUs: atUs });
-    else open.push({ ...span, until });
+    else openSpans.push({ ...span, until });
   }
-  return [...spans, ...open.map((span) => closeSpan(span, null))].sort((a, b) => a.fromUs - b.fromUs);
+  return [...spans, ...openSpans.map((span) => closeSpan(span, null))].sort((a, b) => a.fromUs - b.fromUs);
 }
 
 /** Whether `fault` ends an earlier fault on `members` that lasts until a fault of type `until`. */

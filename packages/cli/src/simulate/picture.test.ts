@@ -1,8 +1,8 @@
 import type { HistoryEvent } from '@polder/core/checkers';
 import { type Fault, NORMAL_NETWORK, type StoryStep } from '@polder/core/simulation';
 import { expect, test } from 'vitest';
-import { faultSpans, faultSymbol } from './fault-spans.ts';
-import { drawRun, frameLines } from './picture.ts';
+import { computeFaultSpans, faultSymbol } from './fault-spans.ts';
+import { drawRun, formatFrames } from './picture.ts';
 
 const event = (process: number, type: HistoryEvent['type'], time: number, f = 'write', value: unknown = 1) =>
   ({ index: 0, process, type, f, key: 'k', value, time }) as HistoryEvent;
@@ -28,14 +28,14 @@ test('draws a line for each operation, and marks the one that violates lineariza
 });
 
 test('also draws other violations, and histories with unknown operations', () => {
-  const other = { ...violation, rule: 'Election Safety' };
-  expect(drawRun({ history, faultTimes, violation: other })).not.toContain('→ p2');
-  const own = history.map((each) => ({ ...each, f: 'push' }) as unknown as HistoryEvent);
-  expect(drawRun({ history: own, faultTimes: [], violation })).toContain('p1 push k 1');
+  const otherViolation = { ...violation, rule: 'Election Safety' };
+  expect(drawRun({ history, faultTimes, violation: otherViolation })).not.toContain('→ p2');
+  const customHistory = history.map((each) => ({ ...each, f: 'push' }) as unknown as HistoryEvent);
+  expect(drawRun({ history: customHistory, faultTimes: [], violation })).toContain('p1 push k 1');
   expect(drawRun({ history: [], faultTimes: [], violation: null })).toContain('no operations');
 });
 
-test('with a story, prints it first, and draws only its operations, with their target members', () => {
+test('prints the events that led to a violation first, and draws only the operations among them', () => {
   const step = (id: number, atUs: number, member: number, event: StoryStep['event']): StoryStep => {
     return { id, atUs, member, causes: [], asked: -1, event };
   };
@@ -53,12 +53,12 @@ test('with a story, prints it first, and draws only its operations, with their t
 });
 
 test('a fault lasts until its repair, or until the end of the run', () => {
-  const timed = (atUs: number, fault: Fault) => ({ atUs, fault });
-  const spans = faultSpans([
-    timed(1, { type: 'crash', member: 1, power: false }),
-    timed(2, { type: 'crash', member: 2, power: true }),
-    timed(3, { type: 'restart', member: 1 }),
-    timed(4, {
+  const timedFault = (atUs: number, fault: Fault) => ({ atUs, fault });
+  const spans = computeFaultSpans([
+    timedFault(1, { type: 'crash', member: 1, power: false }),
+    timedFault(2, { type: 'crash', member: 2, power: true }),
+    timedFault(3, { type: 'restart', member: 1 }),
+    timedFault(4, {
       type: 'partition',
       shape: 'split',
       links: [
@@ -66,12 +66,12 @@ test('a fault lasts until its repair, or until the end of the run', () => {
         [2, 1],
       ],
     }),
-    timed(5, { type: 'partition', shape: 'one-way', links: [[3, 1]] }),
-    timed(6, { type: 'heal' }),
-    timed(7, { type: 'rot', member: 3, file: 'f', offset: 1, bit: 1 }),
-    timed(8, { type: 'weather', weather: { ...NORMAL_NETWORK, lossPerMillion: 10_000 } }),
-    timed(9, { type: 'weather', weather: NORMAL_NETWORK }),
-    timed(10, { type: 'restartAll', how: 'stop' }),
+    timedFault(5, { type: 'partition', shape: 'one-way', links: [[3, 1]] }),
+    timedFault(6, { type: 'heal' }),
+    timedFault(7, { type: 'rot', member: 3, file: 'f', offset: 1, bit: 1 }),
+    timedFault(8, { type: 'weather', weather: { ...NORMAL_NETWORK, lossPerMillion: 10_000 } }),
+    timedFault(9, { type: 'weather', weather: NORMAL_NETWORK }),
+    timedFault(10, { type: 'restartAll', how: 'stop' }),
   ]);
   expect(spans.map(({ kind, members, fromUs, toUs }) => [kind, members, fromUs, toUs])).toEqual([
     ['down', [1], 1, 3],
@@ -104,7 +104,7 @@ test('faults and repairs have different symbols', () => {
 test('describes frames by link, kind and number', () => {
   const frame = { from: 1, to: 2, kind: 'append', nth: 11 };
   expect(
-    frameLines([
+    formatFrames([
       { ...frame, delaysUs: [] },
       { ...frame, delaysUs: [1_500, 30_000] },
     ]),
@@ -112,6 +112,6 @@ test('describes frames by link, kind and number', () => {
     'append number 12 from member 1 to 2 is lost',
     'append number 12 from member 1 to 2 arrives after 1.5 ms and 30 ms',
   ]);
-  const many = frameLines(Array.from({ length: 50 }, () => ({ ...frame, delaysUs: [] })));
-  expect(many.at(-1)).toBe('and 30 more frames');
+  const truncatedLines = formatFrames(Array.from({ length: 50 }, () => ({ ...frame, delaysUs: [] })));
+  expect(truncatedLines.at(-1)).toBe('and 30 more frames');
 });

@@ -13,7 +13,7 @@ import {
   type StoryStep,
   type TracedFrame,
 } from '@polder/core/simulation';
-import { faultSpans } from './fault-spans.ts';
+import { computeFaultSpans } from './fault-spans.ts';
 
 const MAX_FRAMES = 20;
 const WIDTH_COLUMNS = 120;
@@ -31,21 +31,22 @@ export interface DrawableRun extends Pick<RunReport, 'history' | 'faultTimes' | 
 export function drawRun(report: DrawableRun): string {
   const { story = [], members = 1, maxMoments } = report;
   const history = toHistoryDrawing(report);
-  const drawn = drawText({ ...history, widthColumns: WIDTH_COLUMNS }).trimEnd();
-  if (story.length === 0) return drawn;
+  const drawing = drawText({ ...history, widthColumns: WIDTH_COLUMNS }).trimEnd();
+  if (story.length === 0) return drawing;
   const storyText = formatStory(story, {
     members,
     widthColumns: WIDTH_COLUMNS,
     ...(maxMoments === undefined ? {} : { maxMoments }),
   });
-  const historySection = history.operations.length === 0 ? [] : ['', 'What the clients saw:', '', drawn];
+  const historySection = history.operations.length === 0 ? [] : ['', 'What the clients saw:', '', drawing];
   return ['What happened, as far as the violation depends on it:', '', storyText, ...historySection].join('\n');
 }
 
 /**
- * Lists the frames that a trace drops or delays. Empty for simulated programs, whose explanation already names them.
+ * Lists the network frames that a trace drops or delays. Empty for simulated programs, whose explanation already names
+ * them.
  */
-export function frameLines(frames: readonly TracedFrame[], story: readonly StoryStep[] = []): string[] {
+export function formatFrames(frames: readonly TracedFrame[], story: readonly StoryStep[] = []): string[] {
   if (hasProgramActions(story)) return [];
   const lines = frames.slice(0, MAX_FRAMES).map(({ from, to, kind, sinceUs = 0, nth, delaysUs }) => {
     const arrivals = delaysUs.map((delayUs) => `${delayUs / 1_000} ms`).join(' and ');
@@ -53,8 +54,8 @@ export function frameLines(frames: readonly TracedFrame[], story: readonly Story
     const since = sinceUs === 0 ? '' : ` after ${sinceUs / 1_000} ms`;
     return `${kind} number ${nth + 1}${since} from member ${from} to ${to} ${outcome}`;
   });
-  const more = frames.length - lines.length;
-  return more > 0 ? [...lines, `and ${more} more frames`] : lines;
+  const omittedCount = frames.length - lines.length;
+  return omittedCount > 0 ? [...lines, `and ${omittedCount} more frames`] : lines;
 }
 
 function toHistoryDrawing(report: DrawableRun): HistoryDrawing {
@@ -62,7 +63,7 @@ function toHistoryDrawing(report: DrawableRun): HistoryDrawing {
   const operations = withMembers(pairOperations(history), history, story);
   const violation = findViolation(report, operations);
   const timesUs = history.map(({ time }) => time);
-  return { operations, violation, timesUs, faults: faultSpans(faultTimes) };
+  return { operations, violation, timesUs, faults: computeFaultSpans(faultTimes) };
 }
 
 /** Keeps the operations that occur in the explanation, and adds the member to which each was sent. */
@@ -97,21 +98,21 @@ function findViolation(
 /** Pairs the events of a history. Works for any operations, because scenarios may define their own. */
 function pairOperations(history: readonly HistoryEvent[]): DrawnOperation[] {
   const operations: DrawnOperation[] = [];
-  const open = new Map<number, number>();
+  const pendingByProcess = new Map<number, number>();
   for (const [position, { process, type, f, key, value }] of history.entries()) {
     if (type === 'invoke') {
-      open.set(process, operations.length);
+      pendingByProcess.set(process, operations.length);
       const times = { invokedAt: position, completedAt: Number.POSITIVE_INFINITY };
       operations.push({ f, key, process, outcome: 'info', value, ...times });
       continue;
     }
-    const slot = open.get(process);
-    const invocation = slot === undefined ? undefined : operations[slot];
-    if (slot === undefined || invocation === undefined) continue;
-    open.delete(process);
+    const operationIndex = pendingByProcess.get(process);
+    const invocation = operationIndex === undefined ? undefined : operations[operationIndex];
+    if (operationIndex === undefined || invocation === undefined) continue;
+    pendingByProcess.delete(process);
     const completedAt = type === 'info' ? Number.POSITIVE_INFINITY : position;
     // The value of a read is in its response, that of a write in its request.
-    operations[slot] = { ...invocation, outcome: type, value: type === 'ok' ? value : invocation.value, completedAt };
+    operations[operationIndex] = { ...invocation, outcome: type, value: type === 'ok' ? value : invocation.value, completedAt };
   }
   return operations;
 }

@@ -5,7 +5,7 @@ import { ProgressLine } from './progress-line.ts';
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
-function screen(isTTY: boolean): { lines: string[]; written: string[]; line: ProgressLine } {
+function createProgressLine(isTTY: boolean): { lines: string[]; written: string[]; line: ProgressLine } {
   const lines: string[] = [];
   const written: string[] = [];
   const terminal: Terminal = {
@@ -17,7 +17,7 @@ function screen(isTTY: boolean): { lines: string[]; written: string[]; line: Pro
     style: (_, text) => text,
   };
   const write = (text: string): void => void written.push(text);
-  const line = new ProgressLine(terminal, (bar) => (bar ? 'a bar of many columns' : 'words'), {
+  const line = new ProgressLine(terminal, (isTty) => (isTty ? 'a bar of many columns' : 'words'), {
     isTTY,
     columns: 10,
     write,
@@ -26,7 +26,7 @@ function screen(isTTY: boolean): { lines: string[]; written: string[]; line: Pro
 }
 
 test('without a terminal, prints a line every ten seconds', () => {
-  const { lines, written, line } = screen(false);
+  const { lines, written, line } = createProgressLine(false);
   vi.advanceTimersByTime(25_000);
   line.end();
   vi.advanceTimersByTime(60_000);
@@ -35,7 +35,7 @@ test('without a terminal, prints a line every ten seconds', () => {
 });
 
 test('in a terminal, overwrites one line, which fits the screen, and clears it at the end', () => {
-  const { lines, written, line } = screen(true);
+  const { lines, written, line } = createProgressLine(true);
   vi.advanceTimersByTime(1_000);
   expect(written).toHaveLength(5);
   expect(written[0]).toBe('\r\u001b[Ka bar of ');

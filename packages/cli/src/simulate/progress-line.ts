@@ -13,14 +13,14 @@ interface Screen {
 export class ProgressLine {
   readonly #terminal: Terminal;
   readonly #screen: Screen;
-  readonly #text: (forScreen: boolean) => string;
+  readonly #getText: (isTty: boolean) => string;
   readonly #timer: NodeJS.Timeout;
 
   /** Calls `text` for each update. Prints nothing if it returns ''. */
-  constructor(terminal: Terminal, text: (forScreen: boolean) => string, screen: Screen = process.stderr) {
+  constructor(terminal: Terminal, text: (isTty: boolean) => string, screen: Screen = process.stderr) {
     this.#terminal = terminal;
     this.#screen = screen;
-    this.#text = text;
+    this.#getText = text;
     this.#timer = setInterval(() => this.#show(), screen.isTTY === true ? REWRITE_EVERY_MS : LINE_EVERY_MS);
     this.#timer.unref();
   }
@@ -38,7 +38,7 @@ export class ProgressLine {
 
   #show(): void {
     const { isTTY, columns = 80 } = this.#screen;
-    const text = this.#text(isTTY === true);
+    const text = this.#getText(isTTY === true);
     if (text === '') return;
     if (isTTY !== true) this.#terminal.progress(text);
     else this.#screen.write(`\r\u001b[K${text.slice(0, columns - 1)}`);

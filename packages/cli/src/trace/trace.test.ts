@@ -14,24 +14,24 @@ beforeEach(() => {
 });
 
 function createRecorder(): { out: string; progress: string; terminal: Terminal } {
-  const said = { out: '', progress: '' };
+  const captured = { out: '', progress: '' };
   const terminal: Terminal = {
     data: (text) => {
-      said.out += `${text}\n`;
+      captured.out += `${text}\n`;
     },
     bytes: () => {},
     progress: (text) => {
-      said.progress += `${text}\n`;
+      captured.progress += `${text}\n`;
     },
     style: (_style, text) => text,
   };
-  return Object.assign(said, { terminal });
+  return Object.assign(captured, { terminal });
 }
 
 async function run(...args: string[]): Promise<{ code: number; out: string; progress: string }> {
-  const said = createRecorder();
-  const code = await runProgram(['trace', ...args], said.terminal);
-  return { code, out: said.out, progress: said.progress };
+  const captured = createRecorder();
+  const code = await runProgram(['trace', ...args], captured.terminal);
+  return { code, out: captured.out, progress: captured.progress };
 }
 
 /** `orders` sends a request to `stock` and `payments`. Both change the same order concurrently, and `stock` replies. */
@@ -127,10 +127,10 @@ test('chain prints the shortest chain, or exits with 1 and explains why there is
 
 test('diagram prints text to a pipe or with --text, and writes SVG from a terminal or with --output', async () => {
   const path = writeLog(writeShiViz([{ label: '', events: buildShopEvents() }]));
-  const said = createRecorder();
-  traceDiagram(path, { limit: 10 }, said.terminal, false);
-  expect(said.out).toContain('orders  stock  payments\n●       │      │         orders:1  send  asks both\n');
-  traceDiagram(path, { limit: 10 }, said.terminal, true);
+  const captured = createRecorder();
+  traceDiagram(path, { limit: 10 }, captured.terminal, false);
+  expect(captured.out).toContain('orders  stock  payments\n●       │      │         orders:1  send  asks both\n');
+  traceDiagram(path, { limit: 10 }, captured.terminal, true);
   expect(readFileSync(`${path}.svg`, 'utf8')).toMatch(/^<svg /);
   const output = join(directory, 'x.svg');
   expect((await run('diagram', path, '--output', output)).out).toBe('');
@@ -155,7 +155,7 @@ test('--trace chooses one of several traces by label or number', async () => {
 
 test('wrong usage exits with 2 and explains what to do', async () => {
   const path = writeLog(writeShiViz([{ label: '', events: buildShopEvents() }]));
-  for (const [args, said] of [
+  for (const [args, captured] of [
     [['past', path, 'orders:9'], 'Event orders:9 does not exist: orders has events 1 to 2'],
     [['past', path, 'nobody'], 'use PROCESS:NUMBER with one of the processes orders, stock, payments'],
     [['past', path, 'orders:1', '--limit', 'all'], 'integer from 0'],
@@ -165,7 +165,7 @@ test('wrong usage exits with 2 and explains what to do', async () => {
     [['summary'], "missing required argument 'file'"],
   ] as const) {
     const { code, out, progress } = await run(...args);
-    expect(progress, args.join(' ')).toContain(said);
+    expect(progress, args.join(' ')).toContain(captured);
     expect([code, out], args.join(' ')).toEqual([2, '']);
   }
 });

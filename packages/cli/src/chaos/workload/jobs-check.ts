@@ -1,7 +1,7 @@
 /**
  * Checks a run of the `jobs` workload. The safety rules here have no time limit, so a slow machine cannot violate them.
  */
-import { grouped, plural } from '../../simulate/duration.ts';
+import { formatCount, pluralize } from '../../simulate/duration.ts';
 import { checkLiveness, filterEvents, formatSeconds, type Work } from './jobs-liveness.ts';
 import type { EndedRun, WorkloadEvent, WorkloadVerdict } from './workload.ts';
 
@@ -70,7 +70,7 @@ export function checkJobs({ events, calm }: Pick<EndedRun, 'events' | 'calm'>, s
     kind,
     done: jobs.filter(({ value }) => value.kind === kind && stored.done.has(value.name)).length,
   }));
-  const countJobs = (...types: string[]): string => grouped(jobs.filter(({ type }) => types.includes(type)).length);
+  const countJobs = (...types: string[]): string => formatCount(jobs.filter(({ type }) => types.includes(type)).length);
   const lossEvents = eventsNamed<Hold>('lost');
   const lostLocks = lossEvents.filter(({ value }) => value.what === 'the lock').length;
   const stops = eventsNamed<Work>('work').filter(({ type }) => type === 'info');
@@ -85,11 +85,11 @@ export function checkJobs({ events, calm }: Pick<EndedRun, 'events' | 'calm'>, s
     ],
     summary: [
       `jobs added: ${countJobs('ok')} ok, ${countJobs('fail')} failed, ${countJobs('info', 'invoke')} unknown`,
-      `jobs done: ${kinds.map(({ kind, done }) => `${grouped(done)} ${kind}`).join(', ')}`,
-      `${plural(writes.length, 'write')} under the lock`,
-      `holders were told of ${plural(lostLocks, 'lost lock')} and ${plural(lossEvents.length - lostLocks, 'lost job')}`,
-      `${plural(stops.length, 'worker')} stopped gracefully, ${grouped(stops.filter(({ value }) => value.running > 0).length)} with jobs in flight`,
-      `liveness was checked for ${grouped(Math.round(liveness.judgedMs / 1_000))} s; the longest wait with a free slot was ${formatSeconds(liveness.longestWaitMs)}`,
+      `jobs done: ${kinds.map(({ kind, done }) => `${formatCount(done)} ${kind}`).join(', ')}`,
+      `${pluralize(writes.length, 'write')} under the lock`,
+      `holders were told of ${pluralize(lostLocks, 'lost lock')} and ${pluralize(lossEvents.length - lostLocks, 'lost job')}`,
+      `${pluralize(stops.length, 'worker')} stopped gracefully, ${formatCount(stops.filter(({ value }) => value.running > 0).length)} with jobs in flight`,
+      `liveness was checked for ${formatCount(Math.round(liveness.judgedMs / 1_000))} s; the longest wait with a free slot was ${formatSeconds(liveness.longestWaitMs)}`,
     ],
     isEnough:
       writes.length >= MIN_COMPLETED && kinds.every(({ kind, done }) => kind === 'bulk' || done >= MIN_COMPLETED),

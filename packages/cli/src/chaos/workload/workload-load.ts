@@ -2,7 +2,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { messageOf } from '../../exit-code.ts';
-import { plural } from '../../simulate/duration.ts';
+import { pluralize } from '../../simulate/duration.ts';
 import type { ChaosCluster } from '../chaos-cluster.ts';
 import type { Load, LoadContext, LoadResult } from '../chaos-run.ts';
 import type { AnyFault } from '../fault-script.ts';
@@ -100,7 +100,7 @@ export class WorkloadRunner implements Load {
     if (this.#isCutShort) return;
     const { failures, say } = this.#context;
     const events = this.#readEvents();
-    say(`checking ${plural(events.length, 'event')}`);
+    say(`checking ${pluralize(events.length, 'event')}`);
     const endpoints = members.map(({ entry }) => `${entry.clientHost}:${entry.clientPort}`);
     const signal = AbortSignal.any([this.#context.signal, AbortSignal.timeout(CHECK_LIMIT_MS)]);
     try {

@@ -8,17 +8,17 @@ import { checkUniqueIds } from './unique-ids.ts';
 import type { Operation } from './workload.ts';
 
 test('echo: every payload is returned unchanged, in any order of keys', () => {
-  const same = { f: 'echo', value: { a: 1, b: 2 }, result: { b: 2, a: 1 } };
-  expect(checkEcho(history(same)).result).toBe('valid');
-  const { result, reasons } = checkEcho(history(same, { f: 'echo', value: 'a', result: 'b', node: 'n3' }));
+  const unchangedEcho = { f: 'echo', value: { a: 1, b: 2 }, result: { b: 2, a: 1 } };
+  expect(checkEcho(history(unchangedEcho)).result).toBe('valid');
+  const { result, reasons } = checkEcho(history(unchangedEcho, { f: 'echo', value: 'a', result: 'b', node: 'n3' }));
   expect([result, reasons]).toEqual(['invalid', ['n3 was sent "a" and echoed "b"']]);
 });
 
 test('unique IDs: a repeated compound ID is a duplicate, an ID in a failed response is not', () => {
   const generate = { f: 'generate', value: null };
-  const unknown = { ...generate, outcome: 'info' as const };
+  const indeterminate = { ...generate, outcome: 'info' as const };
   expect(
-    checkUniqueIds(history({ ...generate, result: 1 }, { ...generate, result: '1' }, unknown, unknown)).result,
+    checkUniqueIds(history({ ...generate, result: 1 }, { ...generate, result: '1' }, indeterminate, indeterminate)).result,
   ).toBe('valid');
   const { result, reasons } = checkUniqueIds(
     history({ ...generate, result: [1, { a: 2 }] }, { ...generate, result: [1, { a: 2 }], node: 'n2' }),
@@ -27,20 +27,20 @@ test('unique IDs: a repeated compound ID is a duplicate, an ID in a failed respo
 });
 
 describe('grow-only sets and broadcast', () => {
-  const add = (value: unknown, more: Partial<Operation> = {}) => ({ f: 'add', value, ...more });
-  const read = (result: unknown[], more: Partial<Operation> = {}) => ({ f: 'read', value: null, result, ...more });
+  const add = (value: unknown, overrides: Partial<Operation> = {}) => ({ f: 'add', value, ...overrides });
+  const read = (result: unknown[], overrides: Partial<Operation> = {}) => ({ f: 'read', value: null, result, ...overrides });
   const check = (...operations: PartialOperation[]) => checkGrowOnlySet(history(...operations), 'add');
 
   test('an acknowledged element that a final read misses is lost', () => {
-    const found = check(
+    const findings = check(
       add(1),
       add(2),
       read([1, 2]),
       read([1, 2], { final: true }),
       read([2], { final: true, node: 'n4' }),
     );
-    expect(found).toMatchObject({ result: 'invalid', figures: { lost: 1, stable: 1 } });
-    expect(found.reasons).toEqual(['1 known elements are lost, missing from the final reads of n4: 1']);
+    expect(findings).toMatchObject({ result: 'invalid', figures: { lost: 1, stable: 1 } });
+    expect(findings.reasons).toEqual(['1 known elements are lost, missing from the final reads of n4: 1']);
   });
 
   test('an unacknowledged element may be missing, unless a read has returned it', () => {
@@ -57,18 +57,18 @@ describe('grow-only sets and broadcast', () => {
 
   test('stable latency is the time from when an element is first known to the last read that misses it', () => {
     // The element is known at 10 ms, and reads at 20, 40 and 60 ms miss it. It is stale, which is allowed.
-    const found = check(add(1), read([]), read([]), read([]), read([1], { final: true }));
-    expect(found).toMatchObject({ result: 'valid', figures: { stale: 1, stableLatencyMs: { median: 50, max: 50 } } });
+    const findings = check(add(1), read([]), read([]), read([]), read([1], { final: true }));
+    expect(findings).toMatchObject({ result: 'valid', figures: { stale: 1, stableLatencyMs: { median: 50, max: 50 } } });
     const immediate = check(add(1), read([1]), read([1], { final: true }));
     expect(immediate).toMatchObject({ figures: { stale: 0, stableLatencyMs: { max: 0 } } });
   });
 
   test('ignores reads that began before the element was known', () => {
-    const early = read([], { invokedMs: 5, completedMs: 15 });
-    expect(check(add(1), early, read([1], { final: true }))).toMatchObject({ figures: { stale: 0 } });
+    const earlyRead = read([], { invokedMs: 5, completedMs: 15 });
+    expect(check(add(1), earlyRead, read([1], { final: true }))).toMatchObject({ figures: { stale: 0 } });
   });
 
-  test('of two concurrent final reads, one may show an element that was unknown before', () => {
+  test('an unacknowledged element may appear in only one of two concurrent final reads', () => {
     const indeterminate = add(1, { outcome: 'info' });
     const [first, second] = [read([0], { final: true }), read([0, 1], { final: true, invokedMs: 45, completedMs: 55 })];
     expect(check(add(0), indeterminate, first, second).result).toBe('valid');
@@ -83,18 +83,18 @@ describe('grow-only sets and broadcast', () => {
 
 describe('counters', () => {
   const add = (value: number, outcome: Operation['outcome'] = 'ok') => ({ f: 'add', value, outcome });
-  const final = (result: number) => ({ f: 'read', value: null, result, final: true });
+  const finalRead = (result: number) => ({ f: 'read', value: null, result, final: true });
   const check = (...operations: PartialOperation[]) => checkCounter(history(...operations)).result;
 
   test('the final reads must return the sum of the acknowledged deltas', () => {
-    expect(check(add(3), { f: 'read', value: null, result: 99 }, add(-1), final(2))).toBe('valid');
-    expect(check(add(3), add(-1), final(2), final(3))).toBe('invalid');
-    expect(check(add(3), add(4, 'fail'), final(7))).toBe('invalid');
+    expect(check(add(3), { f: 'read', value: null, result: 99 }, add(-1), finalRead(2))).toBe('valid');
+    expect(check(add(3), add(-1), finalRead(2), finalRead(3))).toBe('invalid');
+    expect(check(add(3), add(4, 'fail'), finalRead(7))).toBe('invalid');
   });
 
   test('the final reads may include any deltas with an unknown outcome', () => {
     const sums = [...Array(20).keys()].filter(
-      (sum) => check(add(1), add(5, 'info'), add(7, 'info'), final(sum)) === 'valid',
+      (sum) => check(add(1), add(5, 'info'), add(7, 'info'), finalRead(sum)) === 'valid',
     );
     expect(sums).toEqual([1, 6, 8, 13]);
   });
@@ -107,17 +107,17 @@ describe('lin-kv', () => {
   const read = (result: unknown) => ({ f: 'read', value: { key: 1, value: null }, result });
 
   test('a read of an old value is linearizable only during the write', () => {
-    const [first, second, late] = [write(1), { ...write(2), process: 1 }, { ...read(1), process: 2 }];
-    expect(checkLinearizableKeyValue(history(first, second, late)).result).toBe('invalid');
-    const during = { ...late, invokedAt: 2.5, completedAt: 2.7 };
-    expect(checkLinearizableKeyValue(history(first, second, during)).result).toBe('valid');
+    const [first, second, lateRead] = [write(1), { ...write(2), process: 1 }, { ...read(1), process: 2 }];
+    expect(checkLinearizableKeyValue(history(first, second, lateRead)).result).toBe('invalid');
+    const concurrentRead = { ...lateRead, invokedAt: 2.5, completedAt: 2.7 };
+    expect(checkLinearizableKeyValue(history(first, second, concurrentRead)).result).toBe('valid');
   });
 
   test('a missing key is read as null, and keys are independent', () => {
     expect(checkLinearizableKeyValue(history(read(null), write(1), read(1))).result).toBe('valid');
     expect(checkLinearizableKeyValue(history(write(1), read(null))).result).toBe('invalid');
-    const other = { f: 'read', value: { key: 2, value: null }, result: null };
-    expect(checkLinearizableKeyValue(history(write(1), other)).result).toBe('valid');
+    const otherKeyRead = { f: 'read', value: { key: 2, value: null }, result: null };
+    expect(checkLinearizableKeyValue(history(write(1), otherKeyRead)).result).toBe('valid');
   });
 
   test('an operation without an outcome stays open, and a failed write has no effect', () => {

@@ -10,7 +10,7 @@ import {
 } from './workload.ts';
 
 /** g-counter adds values from 0 to 9, pn-counter from -5 to 4. */
-export function counterWorkload({ stream }: WorkloadOptions, lowest: 0 | -5): Workload {
+export function counterWorkload({ stream }: WorkloadOptions, minDelta: 0 | -5): Workload {
   return {
     session: (call) => ({
       perform: async ({ f, value }) => {
@@ -19,7 +19,7 @@ export function counterWorkload({ stream }: WorkloadOptions, lowest: 0 | -5): Wo
         return null;
       },
     }),
-    next: () => (stream.below(2) === 0 ? { f: 'read', value: null } : { f: 'add', value: lowest + stream.below(10) }),
+    next: () => (stream.below(2) === 0 ? { f: 'read', value: null } : { f: 'add', value: minDelta + stream.below(10) }),
     final: { f: 'read', value: null },
     check: checkCounter,
   };
@@ -35,14 +35,14 @@ export function checkCounter(history: readonly Operation[]): Findings {
     sums = new Set([...sums].flatMap((sum) => [sum, sum + Number(value)]));
   }
   const finalReads = history.filter(({ f, outcome, final }) => f === 'read' && outcome === 'ok' && final);
-  const wrong = finalReads.filter(({ result }) => !sums.has(Number(result)));
+  const wrongReads = finalReads.filter(({ result }) => !sums.has(Number(result)));
   const [min, max] = [Math.min(...sums), Math.max(...sums)];
   const expected = min === max ? `${min}` : `one of the ${sums.size} possible sums from ${min} to ${max}`;
-  const violations = wrong.map(
+  const violations = wrongReads.map(
     ({ node, result }) => `${node} reads ${String(result)} in the end; expected ${expected}`,
   );
-  const doubts = finalReads.length === 0 ? ['no final read succeeded, so the final sum is unknown'] : [];
-  return toFindings([...new Set(violations)].slice(0, 5), doubts, {
+  const undecidedReasons = finalReads.length === 0 ? ['no final read succeeded, so the final sum is unknown'] : [];
+  return toFindings([...new Set(violations)].slice(0, 5), undecidedReasons, {
     acknowledgedSum: acknowledged,
     possibleSums: sums.size,
     finalReads: formatExamples(finalReads.map(({ node, result }) => `${node}=${String(result)}`)),

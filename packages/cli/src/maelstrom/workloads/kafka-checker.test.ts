@@ -3,41 +3,41 @@ import { history, type PartialOperation } from '../history.test-support.ts';
 import { checkLog, type OffsetMessage } from './kafka-checker.ts';
 import type { Operation } from './workload.ts';
 
-const send = (message: number, result: number, more: Partial<Operation> = {}) => ({
+const send = (message: number, result: number, overrides: Partial<Operation> = {}) => ({
   f: 'send',
   value: { key: 'k', message },
   result,
-  ...more,
+  ...overrides,
 });
-const poll = (from: number, pairs: OffsetMessage[], more: Partial<Operation> = {}) => ({
+const poll = (from: number, pairs: OffsetMessage[], overrides: Partial<Operation> = {}) => ({
   f: 'poll',
   value: null,
   result: [{ from: { k: from }, messages: { k: pairs } }],
-  ...more,
+  ...overrides,
 });
 const drain = (...pairs: OffsetMessage[]) => ({ ...poll(0, pairs, { final: true }), f: 'drain' });
 
-function anomalies(...operations: PartialOperation[]): Record<string, number> {
+function countAnomalies(...operations: PartialOperation[]): Record<string, number> {
   return checkLog(history(...operations)).figures['anomalies'] as Record<string, number>;
 }
 
 test('a log that all clients read in order is valid, also with gaps between offsets', () => {
-  const found = checkLog(history(send(1, 0), send(2, 5), poll(0, [[0, 1]]), poll(1, [[5, 2]]), drain([0, 1], [5, 2])));
-  expect(found).toMatchObject({ result: 'valid', figures: { sent: 2, acknowledged: 2, anomalies: {} } });
+  const findings = checkLog(history(send(1, 0), send(2, 5), poll(0, [[0, 1]]), poll(1, [[5, 2]]), drain([0, 1], [5, 2])));
+  expect(findings).toMatchObject({ result: 'valid', figures: { sent: 2, acknowledged: 2, anomalies: {} } });
 });
 
 test('finds and names each anomaly', () => {
-  const both = [send(1, 0), send(2, 1)];
-  expect(anomalies(send(1, 0), send(2, 0, { process: 1 }), drain([0, 1]))).toMatchObject({ 'inconsistent-offsets': 1 });
-  expect(anomalies(send(1, 0), drain([0, 1], [1, 1]))).toEqual({ duplicate: 1 });
-  expect(anomalies(...both, drain([1, 2]))).toEqual({ 'lost-write': 1, 'poll-skip': 1 });
-  expect(anomalies(...both, drain([0, 1]))).toEqual({ unseen: 1 });
-  expect(anomalies(...both, send(3, 2), poll(0, [[0, 1]]), poll(1, [[2, 3]]), drain([0, 1], [1, 2], [2, 3]))).toEqual({
+  const twoSends = [send(1, 0), send(2, 1)];
+  expect(countAnomalies(send(1, 0), send(2, 0, { process: 1 }), drain([0, 1]))).toMatchObject({ 'inconsistent-offsets': 1 });
+  expect(countAnomalies(send(1, 0), drain([0, 1], [1, 1]))).toEqual({ duplicate: 1 });
+  expect(countAnomalies(...twoSends, drain([1, 2]))).toEqual({ 'lost-write': 1, 'poll-skip': 1 });
+  expect(countAnomalies(...twoSends, drain([0, 1]))).toEqual({ unseen: 1 });
+  expect(countAnomalies(...twoSends, send(3, 2), poll(0, [[0, 1]]), poll(1, [[2, 3]]), drain([0, 1], [1, 2], [2, 3]))).toEqual({
     'poll-skip': 1,
   });
   expect(
-    anomalies(
-      ...both,
+    countAnomalies(
+      ...twoSends,
       send(3, 2),
       poll(0, [
         [0, 1],
@@ -48,10 +48,10 @@ test('finds and names each anomaly', () => {
   ).toEqual({
     'int-poll-skip': 1,
   });
-  expect(anomalies(...both, poll(1, [[0, 1]]), drain([0, 1], [1, 2]))).toEqual({ 'nonmonotonic-poll': 1 });
+  expect(countAnomalies(...twoSends, poll(1, [[0, 1]]), drain([0, 1], [1, 2]))).toEqual({ 'nonmonotonic-poll': 1 });
   expect(
-    anomalies(
-      ...both,
+    countAnomalies(
+      ...twoSends,
       poll(0, [
         [0, 1],
         [0, 1],
@@ -59,28 +59,28 @@ test('finds and names each anomaly', () => {
       drain([0, 1], [1, 2]),
     ),
   ).toEqual({ 'int-nonmonotonic-poll': 1 });
-  expect(anomalies(send(1, 1), send(2, 0), drain([0, 2], [1, 1]))).toEqual({ 'nonmonotonic-send': 1 });
-  expect(anomalies(send(1, 0, { outcome: 'fail', result: null }), drain([0, 1]))).toEqual({ 'aborted-read': 1 });
-  expect(anomalies(drain([0, 7]))).toEqual({ 'invented-message': 1 });
+  expect(countAnomalies(send(1, 1), send(2, 0), drain([0, 2], [1, 1]))).toEqual({ 'nonmonotonic-send': 1 });
+  expect(countAnomalies(send(1, 0, { outcome: 'fail', result: null }), drain([0, 1]))).toEqual({ 'aborted-read': 1 });
+  expect(countAnomalies(drain([0, 7]))).toEqual({ 'invented-message': 1 });
 });
 
 test('offsets from two processes may be in any order', () => {
-  expect(anomalies(send(1, 1), send(2, 0, { process: 1 }), drain([0, 2], [1, 1]))).toEqual({});
+  expect(countAnomalies(send(1, 1), send(2, 0, { process: 1 }), drain([0, 2], [1, 1]))).toEqual({});
 });
 
 test('finds committed offsets without a commit, unless a commit has an unknown outcome', () => {
   const commit = { f: 'commit', value: null, result: { k: 0 } };
   const assign = { f: 'assign', value: ['k'], result: { k: 1 } };
-  const ends = [send(1, 0), drain([0, 1])];
-  expect(anomalies(commit, assign, ...ends)).toEqual({ 'invented-commit': 1 });
-  expect(anomalies(commit, { ...assign, result: { k: 0 } }, ...ends)).toEqual({});
-  expect(anomalies({ ...commit, outcome: 'info', result: null }, assign, ...ends)).toEqual({});
+  const sendAndDrain = [send(1, 0), drain([0, 1])];
+  expect(countAnomalies(commit, assign, ...sendAndDrain)).toEqual({ 'invented-commit': 1 });
+  expect(countAnomalies(commit, { ...assign, result: { k: 0 } }, ...sendAndDrain)).toEqual({});
+  expect(countAnomalies({ ...commit, outcome: 'info', result: null }, assign, ...sendAndDrain)).toEqual({});
 });
 
 test('a message with an unknown outcome may be missing', () => {
   const indeterminate = send(2, 0, { outcome: 'info', result: null });
-  expect(anomalies(send(1, 0), indeterminate, drain([0, 1]))).toEqual({});
-  expect(anomalies(send(1, 0), indeterminate, drain([0, 1], [1, 2]))).toEqual({});
+  expect(countAnomalies(send(1, 0), indeterminate, drain([0, 1]))).toEqual({});
+  expect(countAnomalies(send(1, 0), indeterminate, drain([0, 1], [1, 2]))).toEqual({});
 });
 
 test('is undecided without a complete final read, and then counts no message as unseen', () => {

@@ -51,11 +51,11 @@ const MEANING: Readonly<Record<Anomaly, string>> = {
 
 /** Finds the anomalies of append-only logs. Offsets may have gaps, so only offsets that a client saw are known to exist. */
 export function checkLog(history: readonly Operation[]): Findings {
-  const found = new Map<Anomaly, string[]>();
+  const detailsByAnomaly = new Map<Anomaly, string[]>();
   const report = (anomaly: Anomaly, key: string, detail: string): void => {
-    const list = found.get(anomaly) ?? [];
+    const list = detailsByAnomaly.get(anomaly) ?? [];
     list.push(`key ${key}: ${detail}`);
-    found.set(anomaly, list);
+    detailsByAnomaly.set(anomaly, list);
   };
   const logs = collectLogs(history);
   for (const [key, log] of logs) checkContents(key, log, report);
@@ -64,17 +64,17 @@ export function checkLog(history: readonly Operation[]): Findings {
   checkOrigins(history, logs, report);
   checkCommits(history, report);
   const isDrained = history.some(({ final, outcome }) => final && outcome === 'ok');
-  if (!isDrained) found.delete('unseen');
-  const violations = [...found].map(
+  if (!isDrained) detailsByAnomaly.delete('unseen');
+  const violations = [...detailsByAnomaly].map(
     ([anomaly, list]) => `${anomaly} (${MEANING[anomaly]}), ${list.length} times: ${formatExamples(list.slice(0, 3))}`,
   );
-  const doubts = isDrained ? [] : ['no final read of the logs succeeded, so lost messages cannot be detected'];
+  const undecidedReasons = isDrained ? [] : ['no final read of the logs succeeded, so lost messages cannot be detected'];
   const sends = history.filter(({ f }) => f === 'send');
-  return toFindings(violations, doubts, {
+  return toFindings(violations, undecidedReasons, {
     keys: logs.size,
     sent: sends.length,
     acknowledged: sends.filter(({ outcome }) => outcome === 'ok').length,
-    anomalies: Object.fromEntries([...found].map(([anomaly, list]) => [anomaly, list.length])),
+    anomalies: Object.fromEntries([...detailsByAnomaly].map(([anomaly, list]) => [anomaly, list.length])),
   });
 }
 
@@ -136,13 +136,13 @@ function checkPolls(history: readonly Operation[], logs: ReadonlyMap<string, Key
   for (const operation of history) {
     for (const { from, messages } of polledBatches(operation)) {
       for (const [key, pairs] of Object.entries(messages)) {
-        const order = logs.get(key)?.order ?? [];
+        const sortedOffsets = logs.get(key)?.order ?? [];
         let expected = from[key] ?? 0;
         for (const [index, [offset]] of pairs.entries()) {
-          const where = `process ${operation.process} expected offset ${expected} or the next, got ${offset}`;
+          const detail = `process ${operation.process} expected offset ${expected} or the next, got ${offset}`;
           const isWithinPoll = index > 0;
-          if (offset < expected) report(isWithinPoll ? 'int-nonmonotonic-poll' : 'nonmonotonic-poll', key, where);
-          if (existsBetween(order, expected, offset)) report(isWithinPoll ? 'int-poll-skip' : 'poll-skip', key, where);
+          if (offset < expected) report(isWithinPoll ? 'int-nonmonotonic-poll' : 'nonmonotonic-poll', key, detail);
+          if (existsBetween(sortedOffsets, expected, offset)) report(isWithinPoll ? 'int-poll-skip' : 'poll-skip', key, detail);
           expected = offset + 1;
         }
       }
@@ -151,28 +151,28 @@ function checkPolls(history: readonly Operation[], logs: ReadonlyMap<string, Key
 }
 
 /** Whether there is a known offset in [from, to). */
-function existsBetween(order: readonly number[], from: number, to: number): boolean {
+function existsBetween(sortedOffsets: readonly number[], from: number, to: number): boolean {
   if (from >= to) return false;
-  let [low, high] = [0, order.length];
+  let [low, high] = [0, sortedOffsets.length];
   while (low < high) {
     const middle = (low + high) >>> 1;
-    if ((order[middle] ?? 0) < from) low = middle + 1;
+    if ((sortedOffsets[middle] ?? 0) < from) low = middle + 1;
     else high = middle;
   }
-  return (order[low] ?? Number.POSITIVE_INFINITY) < to;
+  return (sortedOffsets[low] ?? Number.POSITIVE_INFINITY) < to;
 }
 
 function checkSends(history: readonly Operation[], report: ReportAnomaly): void {
-  const last = new Map<string, number>();
+  const lastOffsets = new Map<string, number>();
   for (const operation of [...history].sort((a, b) => a.invokedAt - b.invokedAt)) {
     const send = asSend(operation);
     if (send === null || operation.outcome !== 'ok') continue;
     const processAndKey = `${operation.process} ${send.key}`;
-    const [offset, before] = [operation.result as number, last.get(processAndKey)];
-    if (before !== undefined && offset <= before) {
-      report('nonmonotonic-send', send.key, `process ${operation.process} got offset ${offset} after ${before}`);
+    const [offset, previousOffset] = [operation.result as number, lastOffsets.get(processAndKey)];
+    if (previousOffset !== undefined && offset <= previousOffset) {
+      report('nonmonotonic-send', send.key, `process ${operation.process} got offset ${offset} after ${previousOffset}`);
     }
-    last.set(processAndKey, offset);
+    lastOffsets.set(processAndKey, offset);
   }
 }
 
@@ -196,17 +196,17 @@ function checkOrigins(history: readonly Operation[], logs: ReadonlyMap<string, K
 function checkCommits(history: readonly Operation[], report: ReportAnomaly): void {
   // A commit with an unknown outcome may explain any committed offset, so no violation is certain.
   if (history.some(({ f, outcome }) => f === 'commit' && outcome !== 'ok')) return;
-  const committed = new Map<string, number>();
+  const committedOffsets = new Map<string, number>();
   for (const { f, result } of history) {
     if (f !== 'commit') continue;
     for (const [key, offset] of Object.entries(result as Record<string, number>)) {
-      committed.set(key, Math.max(committed.get(key) ?? -1, offset));
+      committedOffsets.set(key, Math.max(committedOffsets.get(key) ?? -1, offset));
     }
   }
   for (const { f, outcome, result, node } of history) {
     if (f !== 'assign' || outcome !== 'ok') continue;
     for (const [key, offset] of Object.entries(result as Record<string, number>)) {
-      const highest = committed.get(key) ?? -1;
+      const highest = committedOffsets.get(key) ?? -1;
       if (offset > highest)
         report('invented-commit', key, `${node} listed ${offset}, the highest committed is ${highest}`);
     }

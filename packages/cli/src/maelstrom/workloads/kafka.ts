@@ -18,8 +18,9 @@ const DEFAULT_WRITES_PER_KEY = 256;
 const MAX_POLLS_IN_DRAIN = 10_000;
 
 /**
- * Logs by key. `send` appends a message, `poll` reads from the client's position, `commit` stores that position, and `assign`
- * continues from the committed one. Finally all clients read all logs from the start (`drain`).
+ * A Kafka-style workload with one log per key. `send` appends a message, `poll` reads from the client's position,
+ * `commit` stores that position, and `assign` continues from the committed one. Finally all clients read all logs from
+ * the start (`drain`).
  */
 export function logWorkload({ stream, keyCount, maxWritesPerKey }: WorkloadOptions): Workload {
   const slots = Array.from({ length: keyCount ?? DEFAULT_KEYS }, (_, key) => ({ key: `${key}`, used: 0 }));
@@ -53,13 +54,13 @@ class LogSession implements Session {
   readonly #call: Call;
   readonly #allKeys: readonly string[];
   /** The next offset to read, for each assigned key. */
-  #next: Record<string, number>;
-  readonly #seen = new Map<string, number>();
+  #nextOffsets: Record<string, number>;
+  readonly #highestSeenOffsets = new Map<string, number>();
 
   constructor(call: Call, allKeys: readonly string[]) {
     this.#call = call;
     this.#allKeys = allKeys;
-    this.#next = startOffsets(allKeys);
+    this.#nextOffsets = startOffsets(allKeys);
   }
 
   async perform({ f, value }: Invocation): Promise<unknown> {
@@ -81,32 +82,32 @@ class LogSession implements Session {
   }
 
   async #poll(): Promise<Batch> {
-    const from = { ...this.#next };
+    const from = { ...this.#nextOffsets };
     const messages = parseMessages(await this.#call({ type: 'poll', offsets: from }), from);
     for (const [key, pairs] of Object.entries(messages)) {
       if (pairs.length === 0) continue;
       const highest = pairs.reduce((max, [offset]) => Math.max(max, offset), 0);
-      this.#next[key] = Math.max(this.#next[key] ?? 0, highest + 1);
-      this.#seen.set(key, Math.max(this.#seen.get(key) ?? 0, highest));
+      this.#nextOffsets[key] = Math.max(this.#nextOffsets[key] ?? 0, highest + 1);
+      this.#highestSeenOffsets.set(key, Math.max(this.#highestSeenOffsets.get(key) ?? 0, highest));
     }
     return { from, messages };
   }
 
   async #commit(): Promise<unknown> {
-    const offsets = Object.fromEntries(this.#seen);
-    if (this.#seen.size > 0) await this.#call({ type: 'commit_offsets', offsets });
+    const offsets = Object.fromEntries(this.#highestSeenOffsets);
+    if (this.#highestSeenOffsets.size > 0) await this.#call({ type: 'commit_offsets', offsets });
     return offsets;
   }
 
   async #assign(keys: readonly string[]): Promise<unknown> {
     const reply = await this.#call({ type: 'list_committed_offsets', keys });
     const offsets = readField(reply, 'offsets', isOffsets, 'an object of integers by key');
-    this.#next = Object.fromEntries(keys.map((key) => [key, (offsets[key] ?? -1) + 1]));
+    this.#nextOffsets = Object.fromEntries(keys.map((key) => [key, (offsets[key] ?? -1) + 1]));
     return offsets;
   }
 
   async #drain(): Promise<Batch[]> {
-    this.#next = startOffsets(this.#allKeys);
+    this.#nextOffsets = startOffsets(this.#allKeys);
     const batches: Batch[] = [];
     while (batches.length < MAX_POLLS_IN_DRAIN) {
       const batch = await this.#poll();
@@ -123,9 +124,9 @@ function startOffsets(keys: readonly string[]): Record<string, number> {
 
 function parseMessages(reply: Body, requested: Readonly<Record<string, number>>): Record<string, OffsetMessage[]> {
   const messages = readField(reply, 'msgs', isMessages, 'an object of [offset, message] pairs by key');
-  const unrequested = Object.keys(messages).find((key) => requested[key] === undefined);
-  if (unrequested === undefined) return messages;
-  throw new WrongReply(`answered a poll of ${Object.keys(requested).join(', ')} with messages of key ${unrequested}`);
+  const unrequestedKey = Object.keys(messages).find((key) => requested[key] === undefined);
+  if (unrequestedKey === undefined) return messages;
+  throw new WrongReply(`answered a poll of ${Object.keys(requested).join(', ')} with messages of key ${unrequestedKey}`);
 }
 
 function isOffsets(value: unknown): value is Record<string, number> {

@@ -12,7 +12,7 @@ import {
 } from './workload.ts';
 
 const KEY_DOES_NOT_EXIST = 20;
-const VALUES = 5;
+const VALUE_COUNT = 5;
 const OPERATIONS_PER_KEY = 120;
 
 interface Argument {
@@ -39,9 +39,9 @@ export function linearizableKeyValueWorkload({ stream, keyCount, concurrency }: 
       const { key } = slot;
       switch (stream.below(3)) {
         case 0:
-          return { f: 'write', value: { key, value: stream.below(VALUES) } };
+          return { f: 'write', value: { key, value: stream.below(VALUE_COUNT) } };
         case 1:
-          return { f: 'cas', value: { key, value: [stream.below(VALUES), stream.below(VALUES)] } };
+          return { f: 'cas', value: { key, value: [stream.below(VALUE_COUNT), stream.below(VALUE_COUNT)] } };
         default:
           return { f: 'read', value: { key, value: null } };
       }
@@ -72,21 +72,21 @@ async function perform(call: Call, f: string, { key, value }: Argument): Promise
 export function checkLinearizableKeyValue(history: readonly Operation[]): Findings {
   const verdict = checkLinearizable(toRegisterHistory(history));
   const reasons = verdict.violation !== undefined ? [verdict.violation.sentence] : [];
-  const doubts = verdict.reason !== null ? [verdict.reason] : [];
-  return toFindings(reasons, doubts, { keys: verdict.keys, operations: verdict.operations, states: verdict.states });
+  const undecidedReasons = verdict.reason !== null ? [verdict.reason] : [];
+  return toFindings(reasons, undecidedReasons, { keys: verdict.keys, operations: verdict.operations, states: verdict.states });
 }
 
 /** Converts the history for the checker: invocations and completions, in order. */
 export function toRegisterHistory(history: readonly Operation[]): HistoryEvent[] {
-  const events: { at: number; event: Omit<HistoryEvent, 'index'> }[] = [];
+  const events: { position: number; event: Omit<HistoryEvent, 'index'> }[] = [];
   for (const { process, f, value, outcome, result, invokedAt, completedAt, invokedMs, completedMs } of history) {
     const argument = value as Argument;
-    const shared = { process, f: f as HistoryEvent['f'], key: String(argument.key) };
-    events.push({ at: invokedAt, event: { ...shared, type: 'invoke', value: argument.value, time: invokedMs } });
+    const commonFields = { process, f: f as HistoryEvent['f'], key: String(argument.key) };
+    events.push({ position: invokedAt, event: { ...commonFields, type: 'invoke', value: argument.value, time: invokedMs } });
     // The checker treats an operation without a completion as `info`.
     if (outcome === 'info') continue;
     const completionValue = f === 'read' ? result : argument.value;
-    events.push({ at: completedAt, event: { ...shared, type: outcome, value: completionValue, time: completedMs } });
+    events.push({ position: completedAt, event: { ...commonFields, type: outcome, value: completionValue, time: completedMs } });
   }
-  return events.sort((a, b) => a.at - b.at).map(({ event }, index) => ({ index, ...event }));
+  return events.sort((a, b) => a.position - b.position).map(({ event }, index) => ({ index, ...event }));
 }

@@ -23,7 +23,7 @@ function scriptedSession(name: WorkloadName, ...replies: Body[]) {
     requests.push(request);
     return Promise.resolve(replies.shift() ?? { type: 'nothing' });
   });
-  return { asked: requests, perform: (f: string, value: unknown = null) => session.perform({ f, value }) };
+  return { requests, perform: (f: string, value: unknown = null) => session.perform({ f, value }) };
 }
 
 test.each(WORKLOAD_NAMES)('%s: the same seed generates the same operations', (name) => {
@@ -89,7 +89,7 @@ describe('transactions', () => {
       ['r', 1, 7],
       ['w', 1, 2],
     ]);
-    for (const wrong of [
+    for (const invalidTxn of [
       [['r', 1, 7]],
       [
         ['r', 1, 7],
@@ -101,14 +101,14 @@ describe('transactions', () => {
       ],
       [...requests, ...requests],
     ]) {
-      await expect(performWithResponse(wrong)).rejects.toThrow('expected the same operations in the same order');
+      await expect(performWithResponse(invalidTxn)).rejects.toThrow('expected the same operations in the same order');
     }
   });
 });
 
 describe('kafka', () => {
   test('a client polls from its position, commits it, and continues from the committed offset after an assignment', async () => {
-    const { asked: requests, perform } = scriptedSession(
+    const { requests, perform } = scriptedSession(
       'kafka',
       {
         type: 'poll_ok',
@@ -139,7 +139,7 @@ describe('kafka', () => {
   });
 
   test('the final read polls from the start until nothing more is returned', async () => {
-    const { asked: requests, perform } = scriptedSession(
+    const { requests, perform } = scriptedSession(
       'kafka',
       { type: 'poll_ok', msgs: { '1': [[0, 'a']] } },
       { type: 'poll_ok', msgs: { '1': [[1, 'b']] } },

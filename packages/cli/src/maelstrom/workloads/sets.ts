@@ -6,7 +6,7 @@ import {
   formatExamples,
   isArray,
   type Operation,
-  percentiles,
+  computePercentiles,
   readField,
   toFindings,
   type Workload,
@@ -69,12 +69,12 @@ interface Element {
  * be in every final read; otherwise they are lost. An element that other reads miss after it is known is stale, which is
  * allowed, because the set only has to converge.
  */
-export function checkGrowOnlySet(history: readonly Operation[], add: string): Findings {
+export function checkGrowOnlySet(history: readonly Operation[], addOperation: string): Findings {
   const elements = new Map<unknown, Element>();
   const reads = history
     .filter(({ f, outcome, result }) => f === 'read' && outcome === 'ok' && Array.isArray(result))
     .sort((a, b) => a.completedMs - b.completedMs);
-  for (const operation of history) if (operation.f === add) recordAdd(elements, operation);
+  for (const operation of history) if (operation.f === addOperation) recordAdd(elements, operation);
   for (const read of reads) recordSeen(elements, read);
   for (const read of reads) recordMissed(elements, read);
   return summarize([...elements.values()], reads);
@@ -119,47 +119,47 @@ function recordSeen(elements: Map<unknown, Element>, read: Operation): void {
 }
 
 function recordMissed(elements: Map<unknown, Element>, read: Operation): void {
-  const shown = new Set((read.result as unknown[]).map((value) => getOrAddElement(elements, value)));
+  const returnedElements = new Set((read.result as unknown[]).map((value) => getOrAddElement(elements, value)));
   for (const element of elements.values()) {
-    if (shown.has(element) || element.knownMs > read.invokedMs) continue;
+    if (returnedElements.has(element) || element.knownMs > read.invokedMs) continue;
     element.missedMs = Math.max(element.missedMs, read.invokedMs);
     if (read.final) element.missingAtTheEnd.push(read.node);
   }
 }
 
 function summarize(elements: readonly Element[], reads: readonly Operation[]): Findings {
-  const known = elements.filter((element) => element.acknowledged || element.observed);
-  const lost = known.filter((element) => element.missingAtTheEnd.length > 0);
-  const invented = elements.filter((element) => !element.attempted);
+  const knownElements = elements.filter((element) => element.acknowledged || element.observed);
+  const lost = knownElements.filter((element) => element.missingAtTheEnd.length > 0);
+  const phantomElements = elements.filter((element) => !element.attempted);
   const duplicated = elements.filter((element) => element.duplicated);
   const finalReads = reads.filter((read) => read.final);
-  const stable = known.filter((element) => element.missingAtTheEnd.length === 0 && finalReads.length > 0);
+  const stable = knownElements.filter((element) => element.missingAtTheEnd.length === 0 && finalReads.length > 0);
   const latencies = stable.map((element) => Math.max(0, element.missedMs - element.knownMs));
   const violations: string[] = [];
   if (lost.length > 0) violations.push(describeLost(lost));
-  if (invented.length > 0) {
-    violations.push(`nobody added ${formatExamples(invented.map(({ value }) => value))}, but reads show it`);
+  if (phantomElements.length > 0) {
+    violations.push(`nobody added ${formatExamples(phantomElements.map(({ value }) => value))}, but reads show it`);
   }
   if (duplicated.length > 0) {
     violations.push(`one read shows the same element twice: ${formatExamples(duplicated.map(({ value }) => value))}`);
   }
-  const doubts: string[] = [];
-  if (finalReads.length === 0) doubts.push('no final read succeeded, so lost elements cannot be detected');
-  else if (known.length === 0) doubts.push('no element was ever added');
-  return toFindings(violations, doubts, {
-    attempted: elements.length - invented.length,
+  const undecidedReasons: string[] = [];
+  if (finalReads.length === 0) undecidedReasons.push('no final read succeeded, so lost elements cannot be detected');
+  else if (knownElements.length === 0) undecidedReasons.push('no element was ever added');
+  return toFindings(violations, undecidedReasons, {
+    attempted: elements.length - phantomElements.length,
     acknowledged: elements.filter((element) => element.acknowledged).length,
     stable: stable.length,
     stale: latencies.filter((latency) => latency > 0).length,
     lost: lost.length,
-    stableLatencyMs: percentiles(latencies),
+    stableLatencyMs: computePercentiles(latencies),
   });
 }
 
 function describeLost(lost: readonly Element[]): string {
   const nodes = [...new Set(lost.flatMap((element) => element.missingAtTheEnd))].sort();
-  const what = formatExamples(lost.map(({ value }) => value));
-  return `${lost.length} known elements are lost, missing from the final reads of ${nodes.join(', ')}: ${what}`;
+  const examples = formatExamples(lost.map(({ value }) => value));
+  return `${lost.length} known elements are lost, missing from the final reads of ${nodes.join(', ')}: ${examples}`;
 }
 
 // ── topologies ───────────────────────────────────────────────────────────────────────────────────────────────────
@@ -169,9 +169,9 @@ export type TopologyName = (typeof TOPOLOGIES)[number];
 
 /** The neighbours of each node, which the broadcast workload suggests. The graph is connected and symmetric. */
 export function topology(name: TopologyName, nodes: readonly string[]): Record<string, string[]> {
-  const linked = adjacency(name, nodes.length);
+  const areNeighbours = adjacency(name, nodes.length);
   return Object.fromEntries(
-    nodes.map((id, i) => [id, nodes.filter((_, j) => i !== j && linked(Math.min(i, j), Math.max(i, j)))]),
+    nodes.map((id, i) => [id, nodes.filter((_, j) => i !== j && areNeighbours(Math.min(i, j), Math.max(i, j)))]),
   );
 }
 

@@ -9,57 +9,57 @@ const transaction = (process: number, outcome: Operation['outcome'], value: Micr
 };
 const committed = (...operations: MicroOperation[]): Transaction => transaction(0, 'ok', operations);
 const failed = (...operations: MicroOperation[]): Transaction => transaction(1, 'fail', operations);
-const unknown = (...operations: MicroOperation[]): Transaction => transaction(2, 'info', operations);
+const indeterminate = (...operations: MicroOperation[]): Transaction => transaction(2, 'info', operations);
 
 function findAnomalies(model: ConsistencyModel, ...transactions: Transaction[]): string[] {
   const history = transactions.map((each, i) => ({ ...each, invokedAt: 2 * i, completedAt: 2 * i + 1 }) as Operation);
   return Object.keys(checkTxnHistory(history, model).figures['anomalies'] as object);
 }
-const registers = (...transactions: Transaction[]): string[] => findAnomalies('read-committed', ...transactions);
-const lists = registers;
+const registerAnomalies = (...transactions: Transaction[]): string[] => findAnomalies('read-committed', ...transactions);
+const listAnomalies = registerAnomalies;
 
 describe('registers', () => {
   test('allows reads of committed values, missing values, and values with an unknown outcome', () => {
-    expect(registers(committed(['w', 1, 1], ['r', 1, 1]), committed(['r', 1, 1], ['r', 2, null]))).toEqual([]);
-    expect(registers(unknown(['w', 1, 1]), committed(['r', 1, 1]))).toEqual([]);
+    expect(registerAnomalies(committed(['w', 1, 1], ['r', 1, 1]), committed(['r', 1, 1], ['r', 2, null]))).toEqual([]);
+    expect(registerAnomalies(indeterminate(['w', 1, 1]), committed(['r', 1, 1]))).toEqual([]);
   });
 
   test('finds transactions that do not see their own writes (internal)', () => {
-    expect(registers(committed(['w', 1, 5]), committed(['w', 1, 1], ['w', 1, 2], ['r', 1, 2]))).toEqual([]);
-    expect(registers(committed(['w', 1, 5]), committed(['w', 1, 1], ['r', 1, 5]))).toEqual(['internal']);
-    expect(registers(committed(['w', 1, 1], ['r', 1, null]))).toEqual(['internal']);
-    expect(registers(committed(['r', 1, 1], ['w', 1, 1]))).toEqual(['internal']);
+    expect(registerAnomalies(committed(['w', 1, 5]), committed(['w', 1, 1], ['w', 1, 2], ['r', 1, 2]))).toEqual([]);
+    expect(registerAnomalies(committed(['w', 1, 5]), committed(['w', 1, 1], ['r', 1, 5]))).toEqual(['internal']);
+    expect(registerAnomalies(committed(['w', 1, 1], ['r', 1, null]))).toEqual(['internal']);
+    expect(registerAnomalies(committed(['r', 1, 1], ['w', 1, 1]))).toEqual(['internal']);
   });
 
   test('finds reads of aborted writes (G1a)', () => {
-    expect(registers(failed(['w', 1, 1]), committed(['r', 1, 1]))).toEqual(['G1a']);
+    expect(registerAnomalies(failed(['w', 1, 1]), committed(['r', 1, 1]))).toEqual(['G1a']);
   });
 
   test('finds reads of intermediate writes (G1b)', () => {
-    expect(registers(committed(['w', 1, 1], ['w', 1, 2]), committed(['r', 1, 1]))).toEqual(['G1b']);
-    expect(registers(committed(['w', 1, 1], ['w', 2, 2]), committed(['r', 1, 1]))).toEqual([]);
-    expect(registers(committed(['w', 1, 1], ['r', 1, 1], ['w', 1, 2]))).toEqual([]);
+    expect(registerAnomalies(committed(['w', 1, 1], ['w', 1, 2]), committed(['r', 1, 1]))).toEqual(['G1b']);
+    expect(registerAnomalies(committed(['w', 1, 1], ['w', 2, 2]), committed(['r', 1, 1]))).toEqual([]);
+    expect(registerAnomalies(committed(['w', 1, 1], ['r', 1, 1], ['w', 1, 2]))).toEqual([]);
   });
 
   test('finds cycles of reads of any length (G1c)', () => {
     const [a, b] = [committed(['w', 1, 1], ['r', 2, 2]), committed(['w', 2, 2], ['r', 1, 1])];
-    expect(registers(a, b)).toEqual(['G1c']);
+    expect(registerAnomalies(a, b)).toEqual(['G1c']);
     const ring = [0, 1, 2, 3].map((key) => committed(['w', key, 9], ['r', (key + 1) % 4, 9]));
-    expect(registers(...ring)).toEqual(['G1c']);
-    expect(registers(...ring.slice(0, 3), committed(['w', 3, 9]))).toEqual([]);
+    expect(registerAnomalies(...ring)).toEqual(['G1c']);
+    expect(registerAnomalies(...ring.slice(0, 3), committed(['w', 3, 9]))).toEqual([]);
     const reads = (key: number, ...from: number[]) =>
       committed(['w', key, 9], ...from.map((k) => ['r', k, 9] as const));
-    expect(registers(reads(0), reads(1, 0), reads(2, 0), reads(3, 1, 2))).toEqual([]);
+    expect(registerAnomalies(reads(0), reads(1, 0), reads(2, 0), reads(3, 1, 2))).toEqual([]);
   });
 
   test('finds values that were never written', () => {
-    expect(registers(committed(['w', 1, 1]), committed(['r', 1, 2]))).toEqual(['invented-value']);
+    expect(registerAnomalies(committed(['w', 1, 1]), committed(['r', 1, 2]))).toEqual(['invented-value']);
   });
 
   test('read-uncommitted allows all of G1, but no internal anomalies', () => {
-    const dirty = [failed(['w', 1, 1]), committed(['w', 2, 1], ['w', 2, 2]), committed(['r', 1, 1], ['r', 2, 1])];
-    expect(findAnomalies('read-uncommitted', ...dirty)).toEqual([]);
-    expect(registers(...dirty)).toEqual(['G1a', 'G1b']);
+    const dirtyReads = [failed(['w', 1, 1]), committed(['w', 2, 1], ['w', 2, 2]), committed(['r', 1, 1], ['r', 2, 1])];
+    expect(findAnomalies('read-uncommitted', ...dirtyReads)).toEqual([]);
+    expect(registerAnomalies(...dirtyReads)).toEqual(['G1a', 'G1b']);
     expect(findAnomalies('read-uncommitted', committed(['w', 1, 1], ['r', 1, null]))).toEqual(['internal']);
   });
 });
@@ -69,21 +69,21 @@ describe('lists', () => {
 
   test('allows reads that are prefixes of later ones', () => {
     const reads = [null, [1], [1, 2, 3]].map((list) => committed(['r', 1, list]));
-    expect(lists(...appends, ...reads)).toEqual([]);
+    expect(listAnomalies(...appends, ...reads)).toEqual([]);
     // Reads after the transaction's own append do not show the order that other transactions see.
-    expect(lists(...appends, committed(['append', 1, 9], ['r', 1, [9]]), committed(['r', 1, [1, 2, 3, 9]]))).toEqual(
+    expect(listAnomalies(...appends, committed(['append', 1, 9], ['r', 1, [9]]), committed(['r', 1, [1, 2, 3, 9]]))).toEqual(
       [],
     );
-    expect(lists(committed(['append', 1, 1], ['r', 1, [1]], ['append', 1, 2], ['r', 1, [1, 2]]))).toEqual([]);
+    expect(listAnomalies(committed(['append', 1, 1], ['r', 1, [1]], ['append', 1, 2], ['r', 1, [1, 2]]))).toEqual([]);
   });
 
   test('finds contradictory orders, repeated elements, partial and aborted transactions, and missing own appends', () => {
-    expect(lists(...appends, committed(['r', 1, [1, 2, 3]]), committed(['r', 1, [2, 3, 1]]))).toEqual([
+    expect(listAnomalies(...appends, committed(['r', 1, [1, 2, 3]]), committed(['r', 1, [2, 3, 1]]))).toEqual([
       'incompatible-order',
     ]);
-    expect(lists(...appends, committed(['r', 1, [1, 1]]))).toEqual(['duplicate-elements']);
-    expect(lists(...appends, committed(['r', 1, [1, 2]]))).toEqual(['G1b']);
-    expect(lists(failed(['append', 1, 1]), committed(['r', 1, [1]]))).toEqual(['G1a']);
-    expect(lists(committed(['append', 1, 1], ['r', 1, null]))).toEqual(['internal']);
+    expect(listAnomalies(...appends, committed(['r', 1, [1, 1]]))).toEqual(['duplicate-elements']);
+    expect(listAnomalies(...appends, committed(['r', 1, [1, 2]]))).toEqual(['G1b']);
+    expect(listAnomalies(failed(['append', 1, 1]), committed(['r', 1, [1]]))).toEqual(['G1a']);
+    expect(listAnomalies(committed(['append', 1, 1], ['r', 1, null]))).toEqual(['internal']);
   });
 });

@@ -23,7 +23,7 @@ export function transactionWorkload(options: WorkloadOptions, write: 'w' | 'appe
   const { stream, keyCount, maxTransactionLength, maxWritesPerKey, consistencyModel } = options;
   const slots = Array.from({ length: keyCount ?? DEFAULT_KEYS }, (_, key) => ({ key, used: 0 }));
   let nextKey = slots.length;
-  const operation = (): MicroOperation => {
+  const nextOperation = (): MicroOperation => {
     const slot = stream.pick(slots);
     if (stream.below(2) === 0) return ['r', slot.key, null];
     if (slot.used >= (maxWritesPerKey ?? DEFAULT_WRITES_PER_KEY)) {
@@ -34,7 +34,7 @@ export function transactionWorkload(options: WorkloadOptions, write: 'w' | 'appe
   };
   const next = (): Invocation => {
     const length = 1 + stream.below(maxTransactionLength ?? DEFAULT_LENGTH);
-    return { f: 'txn', value: Array.from({ length }, operation) };
+    return { f: 'txn', value: Array.from({ length }, nextOperation) };
   };
   return {
     session: (call) => ({ perform: ({ value }) => perform(call, value as MicroOperation[]) }),
@@ -46,8 +46,8 @@ export function transactionWorkload(options: WorkloadOptions, write: 'w' | 'appe
 async function perform(call: Call, requested: readonly MicroOperation[]): Promise<MicroOperation[]> {
   const reply = await call({ type: 'txn', txn: requested });
   const completed = readField(reply, 'txn', isArray, 'an array');
-  const wrong = requested.findIndex((operation, index) => !isCompletionOf(operation, completed[index]));
-  if (wrong < 0 && completed.length === requested.length) return completed as MicroOperation[];
+  const mismatchIndex = requested.findIndex((nextOperation, index) => !isCompletionOf(nextOperation, completed[index]));
+  if (mismatchIndex < 0 && completed.length === requested.length) return completed as MicroOperation[];
   throw new WrongReply(
     `answered the transaction ${canonicalJson(requested)} with ${canonicalJson(completed)}; expected the same operations in the same ` +
       'order, reads with their values, writes unchanged',
@@ -75,12 +75,12 @@ export function checkTxnHistory(history: readonly Operation[], model: Consistenc
     return { process, outcome, f: 'txn', key: '', value: outcome === 'ok' ? result : value, invokedAt, completedAt };
   });
   const { violations, tolerated, reason, anomalies } = checkTransactions(transactions, { model });
-  const broken = [...violations, ...tolerated.filter(({ anomaly }) => NEVER_ALLOWED.includes(anomaly))];
+  const forbidden = [...violations, ...tolerated.filter(({ anomaly }) => NEVER_ALLOWED.includes(anomaly))];
   const counts: Record<string, number> = {};
-  for (const anomaly of new Set(broken.map((each) => each.anomaly))) {
+  for (const anomaly of new Set(forbidden.map((each) => each.anomaly))) {
     counts[reportName(anomaly)] = (counts[reportName(anomaly)] ?? 0) + (anomalies[anomaly] ?? 0);
   }
-  const reasons = broken
+  const reasons = forbidden
     .slice(0, SHOWN_ANOMALIES)
     .map(({ anomaly, sentence }) => `${reportName(anomaly)}: ${sentence}`);
   return toFindings(reasons, reason === null ? [] : [reason], { judgedAs: model, anomalies: counts });

@@ -6,7 +6,7 @@ import type { TopologyName } from './sets.ts';
 /** Sends a request to the client's node. Throws `RpcError`, or `WrongReply` if the response has the wrong type. */
 export type Call = (request: Body) => Promise<Body>;
 
-/** A client's process. Its state is lost after an unknown outcome. */
+/** One logical client. Its state is discarded after an operation with an unknown outcome. */
 export interface Session {
   /** Runs an operation and returns its result. Throws `RpcError` or `WrongReply`. */
   perform(invocation: Invocation): Promise<unknown>;
@@ -64,11 +64,11 @@ export const isRecord = isObject;
 /** Returns the verdict: invalid with violations, or else undecided if observations are missing. */
 export function toFindings(
   violations: readonly string[],
-  doubts: readonly string[],
+  undecidedReasons: readonly string[],
   figures: Readonly<Record<string, unknown>>,
 ): Findings {
   if (violations.length > 0) return { result: 'invalid', reasons: violations, figures };
-  if (doubts.length > 0) return { result: 'unknown', reasons: doubts, figures };
+  if (undecidedReasons.length > 0) return { result: 'unknown', reasons: undecidedReasons, figures };
   return { result: 'valid', reasons: [], figures };
 }
 
@@ -88,14 +88,14 @@ export interface Percentiles {
 }
 
 /** Computes percentiles by nearest rank, rounded to tenths. Returns null without values. */
-export function percentiles(values: readonly number[]): Percentiles | null {
+export function computePercentiles(values: readonly number[]): Percentiles | null {
   const sorted = [...values].sort((a, b) => a - b);
   if (sorted.length === 0) return null;
-  const rank = (fraction: number): number => {
+  const valueAt = (fraction: number): number => {
     const value = sorted[Math.max(0, Math.ceil(fraction * sorted.length) - 1)] ?? 0;
     return Math.round(value * 10) / 10;
   };
-  return { median: rank(0.5), p95: rank(0.95), p99: rank(0.99), max: rank(1) };
+  return { median: valueAt(0.5), p95: valueAt(0.95), p99: valueAt(0.99), max: valueAt(1) };
 }
 
 /** An operation to run: `f` is its name, `value` its argument. */

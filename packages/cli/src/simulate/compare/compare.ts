@@ -1,4 +1,4 @@
-/** `polder compare`: measures each protocol in turn. */
+/** `polder compare`: measures each protocol (a *contestant*) in the simulator, one after the other. */
 import { existsSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
@@ -8,8 +8,8 @@ import { CONTESTANTS, type Compared, type Contestant, comparing } from '@polder/
 import { CommandError, ExitCode, messageOf } from '../../exit-code.ts';
 import type { Terminal } from '../../terminal.ts';
 import { ProgressLine } from '../progress-line.ts';
-import { growthPicture } from './picture.ts';
-import { comparisonTable } from './table.ts';
+import { drawGrowthChart } from './picture.ts';
+import { formatComparison } from './table.ts';
 
 export interface CompareFlags {
   readonly with?: string;
@@ -39,8 +39,8 @@ export async function compare(flags: CompareFlags, terminal: Terminal, signal: A
   } finally {
     progress.end();
   }
-  if (flags.svg !== undefined) await writeFile(flags.svg, growthPicture(results));
-  terminal.data(flags.json === true ? JSON.stringify(results) : comparisonTable(results, flags.markdown === true));
+  if (flags.svg !== undefined) await writeFile(flags.svg, drawGrowthChart(results));
+  terminal.data(flags.json === true ? JSON.stringify(results) : formatComparison(results, flags.markdown === true));
   return ExitCode.ok;
 }
 

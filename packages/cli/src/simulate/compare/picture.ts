@@ -5,7 +5,7 @@ import type { Compared } from '@polder/core/simulation';
 const WIDTH_PX = 760;
 const HEIGHT_PX = 420;
 const PLOT = { leftPx: 64, rightPx: 600, topPx: 84, bottomPx: 360 };
-const MEMBERS = [3, 5, 7, 10, 16, 31];
+const CLUSTER_SIZES = [3, 5, 7, 10, 16, 31];
 /** These colours are also distinguishable in greyscale and for colour-blind readers. */
 const COLOURS = ['#2673b3', '#3f8f5b', '#b5302a', '#b8960f', '#6b5aa8', '#3d4652'];
 const LABEL_PX = 16;
@@ -13,8 +13,8 @@ const FONT = "'Helvetica Neue',Helvetica,Arial,'Liberation Sans','DejaVu Sans',s
 const STYLE = `text{font-family:${FONT};font-size:12px;fill:#3d4652}.h{font-size:18px;font-weight:700;fill:#161c24}
 .s{fill:#667180}.g{stroke:#e9ecf0}.e{text-anchor:end}.m{text-anchor:middle}`;
 
-export function growthPicture(all: readonly Compared[]): string {
-  const max = Math.max(10, ...all.flatMap(({ growth }) => growth.map(({ messages }) => messages)));
+export function drawGrowthChart(results: readonly Compared[]): string {
+  const max = Math.max(10, ...results.flatMap(({ growth }) => growth.map(({ messages }) => messages)));
   const decades = Math.ceil(Math.log10(max));
   const x = (members: number): number =>
     round(PLOT.leftPx + ((PLOT.rightPx - PLOT.leftPx) * Math.log(members / 3)) / Math.log(31 / 3));
@@ -24,8 +24,8 @@ export function growthPicture(all: readonly Compared[]): string {
     (value) =>
       `<line class="g" x1="${PLOT.leftPx}" x2="${PLOT.rightPx}" y1="${y(value)}" y2="${y(value)}"/><text class="e" x="${PLOT.leftPx - 8}" y="${y(value) + 4}">${value}</text>`,
   );
-  const axis = MEMBERS.map((n) => `<text class="m" x="${x(n)}" y="${PLOT.bottomPx + 20}">${n}</text>`);
-  const lines = all.map(({ growth }, i) => {
+  const axis = CLUSTER_SIZES.map((n) => `<text class="m" x="${x(n)}" y="${PLOT.bottomPx + 20}">${n}</text>`);
+  const lines = results.map(({ growth }, i) => {
     const colour = COLOURS[i % COLOURS.length];
     const points = growth.map(({ members, messages }) => `${x(members)},${y(messages)}`);
     const dots = points.map((point) => `<circle r="3.5" cx="${point.replace(',', '" cy="')}" fill="${colour}"/>`);
@@ -37,14 +37,14 @@ export function growthPicture(all: readonly Compared[]): string {
 <rect width="${WIDTH_PX}" height="${HEIGHT_PX}" rx="10" fill="#fff"/>
 <text class="h" x="24" y="34">What one write costs as clusters grow</text>
 <text class="s" x="24" y="54">Messages per write, by the number of members. Both scales are logarithmic.</text>
-${[...grid, ...axis, ...lines, ...labels(all, x, y)].join('\n')}
+${[...grid, ...axis, ...lines, ...drawLabels(results, x, y)].join('\n')}
 </svg>
 `;
 }
 
 /** Returns the labels at the ends of the lines, moved apart where they would overlap. */
-function labels(all: readonly Compared[], x: (members: number) => number, y: (messages: number) => number): string[] {
-  const ends = all.map(({ name, growth }, i) => {
+function drawLabels(results: readonly Compared[], x: (members: number) => number, y: (messages: number) => number): string[] {
+  const ends = results.map(({ name, growth }, i) => {
     const { members = 31, messages = 1 } = growth.at(-1) ?? {};
     return { name, i, fromPx: x(members) + 12, atPx: y(messages) };
   });

@@ -4,8 +4,8 @@ import { type Compared, OBSERVED_US, TROUBLES } from '@polder/core/simulation';
 /** Measured and expected numbers agree if they differ by less than a tenth. */
 const TOLERANCE = 0.1;
 
-export function comparisonTable(all: readonly Compared[], markdown: boolean): string {
-  const rows: [string, (of: Compared) => string][] = [
+export function formatComparison(results: readonly Compared[], markdown: boolean): string {
+  const rows: [string, (formatCell: Compared) => string][] = [
     ['members', ({ members }) => String(members)],
     ['tolerates', ({ theory }) => theory?.tolerates ?? '-'],
     [
@@ -15,18 +15,18 @@ export function comparisonTable(all: readonly Compared[], markdown: boolean): st
     ['message delays per write', ({ commit, theory }) => formatWithExpected(commit.delays, theory?.delays)],
     ['bytes per write of 256 bytes', ({ commit }) => String(Math.round(commit.bytes))],
     ['disk syncs per write', ({ commit }) => formatShort(commit.syncs)],
-    ['one data centre: median, p99', ({ lan }) => `${ms(lan.p50Us)}, ${ms(lan.p99Us)}`],
-    ['regions: median, p99', ({ regions }) => `${ms(regions.p50Us)}, ${ms(regions.p99Us)}`],
-    ...TROUBLES.map((fault): [string, (of: Compared) => string] => [
+    ['one data centre: median, p99', ({ lan }) => `${formatMs(lan.p50Us)}, ${formatMs(lan.p99Us)}`],
+    ['regions: median, p99', ({ regions }) => `${formatMs(regions.p50Us)}, ${formatMs(regions.p99Us)}`],
+    ...TROUBLES.map((fault): [string, (formatCell: Compared) => string] => [
       `longest silence when ${fault}`,
-      ({ outagesUs }) => (outagesUs[fault] < OBSERVED_US ? ms(outagesUs[fault]) : 'no answer any more'),
+      ({ outagesUs }) => (outagesUs[fault] < OBSERVED_US ? formatMs(outagesUs[fault]) : 'no answer any more'),
     ]),
     [
       'messages per write, by members',
       ({ growth }) => growth.map(({ members, messages }) => `${members}: ${Math.round(messages)}`).join(', '),
     ],
   ];
-  const table = [['', ...all.map(({ name }) => name)], ...rows.map(([title, of]) => [title, ...all.map(of)])];
+  const table = [['', ...results.map(({ name }) => name)], ...rows.map(([title, formatCell]) => [title, ...results.map(formatCell)])];
   return markdown ? toMarkdown(table) : toPlainText(table);
 }
 
@@ -34,22 +34,22 @@ export function comparisonTable(all: readonly Compared[], markdown: boolean): st
 function formatWithExpected(measured: number, expected: number | undefined, formula = ''): string {
   if (expected === undefined) return formatShort(measured);
   const isAsExpected = Math.abs(measured - expected) <= expected * TOLERANCE;
-  const why = formula === '' ? String(expected) : `${formula} = ${expected}`;
-  return `${formatShort(measured)} (${isAsExpected ? 'as expected' : 'expected'}: ${why})`;
+  const derivation = formula === '' ? String(expected) : `${formula} = ${expected}`;
+  return `${formatShort(measured)} (${isAsExpected ? 'as expected' : 'expected'}: ${derivation})`;
 }
 
 function formatShort(value: number): string {
   return String(Number(value.toFixed(1)));
 }
 
-function ms(us: number): string {
+function formatMs(us: number): string {
   return `${us < 10_000 ? (us / 1_000).toFixed(1) : Math.round(us / 1_000)} ms`;
 }
 
 function toMarkdown([head = [], ...rows]: readonly (readonly string[])[]): string {
-  const line = (cells: readonly string[]): string =>
+  const formatRow = (cells: readonly string[]): string =>
     `| ${cells.map((cell) => cell.replaceAll('|', '\\|')).join(' | ')} |`;
-  return [line(head), `|${'---|'.repeat(head.length)}`, ...rows.map(line)].join('\n');
+  return [formatRow(head), `|${'---|'.repeat(head.length)}`, ...rows.map(formatRow)].join('\n');
 }
 
 /** Lists the protocols one below the other, because the cells are too wide for columns. */

@@ -80,8 +80,8 @@ export class Campaign {
       onChunk(this.progress);
       for (const violation of traceable(report)) await onViolation(violation, thread);
       // A job returns at each violation, so that a crash in a later seed cannot lose it.
-      const rest = { from: chunk.from + report.seeds, seeds: chunk.seeds - report.seeds };
-      chunk = keepGoing && rest.seeds > 0 ? rest : this.#claimChunk(msPerSeed, threadCount);
+      const remainder = { from: chunk.from + report.seeds, seeds: chunk.seeds - report.seeds };
+      chunk = keepGoing && remainder.seeds > 0 ? remainder : this.#claimChunk(msPerSeed, threadCount);
     }
   }
 

@@ -1,38 +1,38 @@
 import type { CampaignReport } from '@polder/core/simulation';
 import { expect, test } from 'vitest';
-import { evidenceJson, evidenceLines } from './evidence-text.ts';
+import { evidenceJson, formatEvidence } from './evidence-text.ts';
 
-function report(
-  change: Partial<NonNullable<CampaignReport['evidence']>>,
-  flaws: readonly string[] = [],
+function createReport(
+  overrides: Partial<NonNullable<CampaignReport['evidence']>>,
+  scenarioBugs: readonly string[] = [],
 ): CampaignReport {
   const evidence = {
     judged: ['Unique'],
     alterations: { tried: 3, noticed: 3 },
     seeds: [1, 100],
     orders: [],
-    ...change,
+    ...overrides,
   };
-  const violations = flaws.map((sentence) => ({ rule: 'Checks', seed: 1, sentence, atUs: 0, ofScenario: true }));
+  const violations = scenarioBugs.map((sentence) => ({ rule: 'Checks', seed: 1, sentence, atUs: 0, ofScenario: true }));
   return { evidence, violations } as Partial<CampaignReport> as CampaignReport;
 }
 
 test('lists what was checked, and nothing for a report from an earlier version', () => {
-  expect(evidenceLines(report({}))).toEqual(['  checked     Unique']);
-  expect(evidenceLines(report({ judged: [] }))).toEqual(['  checked     nothing']);
-  const { evidence: _, ...earlier } = report({});
-  expect([evidenceLines(earlier), evidenceJson(earlier)]).toEqual([[], {}]);
+  expect(formatEvidence(createReport({}))).toEqual(['  checked     Unique']);
+  expect(formatEvidence(createReport({ judged: [] }))).toEqual(['  checked     nothing']);
+  const { evidence: _, ...oldReport } = createReport({});
+  expect([formatEvidence(oldReport), evidenceJson(oldReport)]).toEqual([[], {}]);
 });
 
 test('lists the simulation’s blind spots', () => {
-  const blind = report({ blindSpots: ['No deadlocks.'] });
-  expect(evidenceLines(blind).at(-1)).toBe('No deadlocks.');
-  expect(evidenceJson(blind)).toMatchObject({ evidence: { blindSpots: ['No deadlocks.'], doubts: [] } });
+  const withBlindSpots = createReport({ blindSpots: ['No deadlocks.'] });
+  expect(formatEvidence(withBlindSpots).at(-1)).toBe('No deadlocks.');
+  expect(evidenceJson(withBlindSpots)).toMatchObject({ evidence: { blindSpots: ['No deadlocks.'], doubts: [] } });
 });
 
 test('reports whether the last seeds still added coverage', () => {
   const coverageLine = (seeds: readonly number[]): string | undefined =>
-    evidenceLines(report({ orders: seeds.map((seed, hash) => [hash, seed]) }))[1];
+    formatEvidence(createReport({ orders: seeds.map((seed, hash) => [hash, seed]) }))[1];
   expect(coverageLine([1, 1, 2, 60])).toMatch(
     /coverage +4 distinct sequences .* 25 % of them new .*, so more seeds will show more$/,
   );
@@ -40,19 +40,19 @@ test('reports whether the last seeds still added coverage', () => {
 });
 
 test('reports bugs in the scenario, and warns about checks that accept everything', () => {
-  expect(evidenceLines(report({}, ['it checks nothing'])).at(-1)).toBe(
+  expect(formatEvidence(createReport({}, ['it checks nothing'])).at(-1)).toBe(
     'Seed 1 shows a bug in the scenario itself: it checks nothing',
   );
-  const lax = report({ alterations: { tried: 16, noticed: 0 } });
-  expect(evidenceLines(lax).at(-1)).toContain('The checks accept everything: 16 responses were mutated');
-  expect(evidenceJson(lax)).toMatchObject({
+  const withWeakChecks = createReport({ alterations: { tried: 16, noticed: 0 } });
+  expect(formatEvidence(withWeakChecks).at(-1)).toContain('The checks accept everything: 16 responses were mutated');
+  expect(evidenceJson(withWeakChecks)).toMatchObject({
     evidence: { judged: ['Unique'], doubts: [expect.any(String)], novelty: null },
   });
 });
 
 test('lists the statuses of each route, and warns if no request succeeded', () => {
   const responses = { 'POST /orders': { 401: 2, 404: 1_200 }, 'GET /': { 404: 3 } };
-  expect(evidenceLines({ ...report({}), responses })).toEqual([
+  expect(formatEvidence({ ...createReport({}), responses })).toEqual([
     '  responses   GET /: 3 × 404',
     '              POST /orders: 2 × 401, 1,200 × 404',
     '  checked     Unique',

@@ -1,18 +1,21 @@
-/** Formats what a campaign has checked and covered, and any defects of the scenario itself. */
+/**
+ * Formats the evidence of a search over many seeds: what it checked and covered, and any defects of the scenario
+ * itself.
+ */
 import { type CampaignReport, doubts, noveltyOf } from '@polder/core/simulation';
-import { grouped } from '../duration.ts';
+import { formatCount } from '../duration.ts';
 
 const MAX_ROUTES_SHOWN = 20;
 
-export function evidenceLines(report: CampaignReport): readonly string[] {
-  const flaws = report.violations.filter(({ ofScenario }) => ofScenario);
+export function formatEvidence(report: CampaignReport): readonly string[] {
+  const scenarioBugs = report.violations.filter(({ ofScenario }) => ofScenario);
   return [
-    ...responseLines(report),
-    ...(report.evidence === undefined ? [] : [row('checked', report.evidence.judged.join('; ') || 'nothing')]),
-    ...noveltyLines(report),
+    ...formatResponses(report),
+    ...(report.evidence === undefined ? [] : [formatRow('checked', report.evidence.judged.join('; ') || 'nothing')]),
+    ...formatCoverageGrowth(report),
     ...(report.evidence?.blindSpots ?? []),
     ...doubts(report),
-    ...flaws.map(({ seed, sentence }) => `Seed ${seed} shows a bug in the scenario itself: ${sentence}`),
+    ...scenarioBugs.map(({ seed, sentence }) => `Seed ${seed} shows a bug in the scenario itself: ${sentence}`),
   ];
 }
 
@@ -23,27 +26,27 @@ export function evidenceJson(report: CampaignReport): { readonly evidence?: obje
   return { evidence: { judged, alterations, blindSpots, doubts: doubts(report), novelty: noveltyOf(report) } };
 }
 
-function responseLines({ responses = {} }: CampaignReport): readonly string[] {
+function formatResponses({ responses = {} }: CampaignReport): readonly string[] {
   const routes = Object.keys(responses).sort();
   const lines = routes.slice(0, MAX_ROUTES_SHOWN).map((route) => {
-    const counts = Object.entries(responses[route] ?? {}).map(([status, count]) => `${grouped(count)} × ${status}`);
+    const counts = Object.entries(responses[route] ?? {}).map(([status, count]) => `${formatCount(count)} × ${status}`);
     return `${route}: ${counts.join(', ')}`;
   });
   if (routes.length > lines.length) lines.push(`and ${routes.length - lines.length} more routes; --json has all`);
-  return lines.map((line, at) => row(at === 0 ? 'responses' : '', line));
+  return lines.map((line, index) => formatRow(index === 0 ? 'responses' : '', line));
 }
 
-function noveltyLines(report: CampaignReport): readonly string[] {
+function formatCoverageGrowth(report: CampaignReport): readonly string[] {
   const novelty = noveltyOf(report);
   if (novelty === null) return [];
   const percent = Math.ceil(novelty.newInLastHalf * 100);
-  const late =
+  const trend =
     percent === 0
       ? 'none of them new in the last half of the seeds'
       : `${percent} % of them new in the last half of the seeds, so more seeds will show more`;
-  return [row('coverage', `${grouped(novelty.orders)} distinct sequences of four events at a member, ${late}`)];
+  return [formatRow('coverage', `${formatCount(novelty.orders)} distinct sequences of four events at a member, ${trend}`)];
 }
 
-function row(name: string, text: string): string {
+function formatRow(name: string, text: string): string {
   return `  ${name.padEnd(12)}${text}`;
 }

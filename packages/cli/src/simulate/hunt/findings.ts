@@ -14,11 +14,11 @@ import { CommandError, ExitCode, messageOf } from '../../exit-code.ts';
 import { makeDirectory } from '../../files/make-directory.ts';
 import { replaceFile } from '../../files/replace-file.ts';
 import type { Terminal } from '../../terminal.ts';
-import { frameLines } from '../picture.ts';
+import { formatFrames } from '../picture.ts';
 import { ProgressLine } from '../progress-line.ts';
 import type { ScenarioSource } from '../scenarios.ts';
 import { Interrupted, type WorkerThread, withThreads } from '../threads/worker-thread.ts';
-import { reportPage } from './report-page.ts';
+import { buildReportPage } from './report-page.ts';
 
 export interface WrittenFinding extends Omit<Finding, 'report' | 'size'> {
   readonly violation: FoundViolation;
@@ -43,9 +43,9 @@ export interface FindingsOptions {
 export class Findings {
   readonly #options: FindingsOptions;
   /** The lowest failing seed so far, by rule. The key is '' unless `perRule` is set. */
-  readonly #lowest = new Map<string, number>();
-  /** The saved traces, under the same keys. */
-  readonly #saved = new Map<string, { readonly violation: FoundViolation; readonly trace: Trace }>();
+  readonly #lowestSeeds = new Map<string, number>();
+  /** The saved traces, under the same keys as `#lowestSeeds`. */
+  readonly #savedTraces = new Map<string, { readonly violation: FoundViolation; readonly trace: Trace }>();
 
   constructor(options: FindingsOptions) {
     this.#options = options;
@@ -58,20 +58,20 @@ export class Findings {
   /** Prints a violation and saves its trace, unless a lower seed has already shown the same violation. */
   async record(violation: FoundViolation, thread: WorkerThread, print: (line: string) => void): Promise<void> {
     const { seed, rule, sentence } = violation;
-    const name = this.#keyOf(violation);
-    if ((this.#lowest.get(name) ?? Number.POSITIVE_INFINITY) <= seed) return;
-    this.#lowest.set(name, seed);
+    const name = this.#groupKey(violation);
+    if ((this.#lowestSeeds.get(name) ?? Number.POSITIVE_INFINITY) <= seed) return;
+    this.#lowestSeeds.set(name, seed);
     print(`${describeViolation(rule, seed)}: ${sentence}`);
     const { source } = this.#options;
     const trace = await this.#withThread(thread, (liveThread) =>
       liveThread.run<'record'>({ type: 'record', source, seed }),
     );
-    const before = this.#saved.get(name);
-    if (trace === null || (before !== undefined && before.violation.seed < seed)) return;
+    const previous = this.#savedTraces.get(name);
+    if (trace === null || (previous !== undefined && previous.violation.seed < seed)) return;
     this.#save(violation, trace);
-    this.#saved.set(name, { violation, trace });
+    this.#savedTraces.set(name, { violation, trace });
     // Threads find seeds in any order. The files that remain must not depend on that order.
-    if (before !== undefined) rmSync(this.fileOf(before.violation), { force: true });
+    if (previous !== undefined) rmSync(this.fileOf(previous.violation), { force: true });
   }
 
   /**
@@ -80,10 +80,10 @@ export class Findings {
    */
   async explain(violation: FoundViolation, thread: WorkerThread): Promise<WrittenFinding | 'gone' | null> {
     const { terminal } = this.#options;
-    const name = this.#keyOf(violation);
-    if (this.#saved.get(name)?.violation.seed !== violation.seed) {
-      this.#lowest.delete(name);
-      this.#saved.delete(name);
+    const name = this.#groupKey(violation);
+    if (this.#savedTraces.get(name)?.violation.seed !== violation.seed) {
+      this.#lowestSeeds.delete(name);
+      this.#savedTraces.delete(name);
       try {
         await this.record(violation, thread, () => {});
       } catch (error) {
@@ -91,7 +91,7 @@ export class Findings {
         throw error;
       }
     }
-    const trace = this.#saved.get(name)?.trace ?? null;
+    const trace = this.#savedTraces.get(name)?.trace ?? null;
     if (trace === null) return 'gone';
     const file = this.fileOf(violation);
     terminal.progress(
@@ -112,14 +112,14 @@ export class Findings {
       // A smaller trace may make the scenario crash or hang. The second pass then explains the best trace so far.
       for (const forMs of [shrinkForMs, 0]) {
         try {
-          const found = await this.#withThread(thread, (liveThread) =>
+          const finding = await this.#withThread(thread, (liveThread) =>
             liveThread.run<'shrink'>({ type: 'shrink', source, trace, forMs }, (update) => {
               [trace, runs, progress] = [update.best, update.runs, formatShrinkProgress(update)];
               this.#save(violation, trace);
             }),
           );
-          this.#save(violation, found.trace);
-          return { ...found, runs: Math.max(runs, found.runs) };
+          this.#save(violation, finding.trace);
+          return { ...finding, runs: Math.max(runs, finding.runs) };
         } catch (error) {
           if (signal.aborted) break;
           line.print(`${forMs === 0 ? 'Cannot explain the run' : 'Shrinking stopped early'}: ${messageOf(error)}`);
@@ -136,10 +136,10 @@ export class Findings {
   #withThread<T>(thread: WorkerThread, body: (thread: WorkerThread) => Promise<T>): Promise<T> {
     const { signal } = this.#options;
     if (!thread.hasEnded || signal.aborted) return body(thread);
-    return withThreads(1, signal, ([fresh]) => body(fresh as WorkerThread));
+    return withThreads(1, signal, ([newThread]) => body(newThread as WorkerThread));
   }
 
-  #keyOf({ rule }: FoundViolation): string {
+  #groupKey({ rule }: FoundViolation): string {
     return this.#options.perRule ? rule : '';
   }
 
@@ -158,11 +158,11 @@ export function formatShrinkProgress({ runs, operations, faults, frames }: Shrin
 
 /** Returns the violation with the lowest seed for each rule, because many seeds usually show the same bug. */
 export function firstPerRule(violations: readonly FoundViolation[]): FoundViolation[] {
-  const first = new Map<string, FoundViolation>();
+  const firstByRule = new Map<string, FoundViolation>();
   for (const violation of [...violations].sort((a, b) => a.seed - b.seed)) {
-    if (!first.has(violation.rule)) first.set(violation.rule, violation);
+    if (!firstByRule.has(violation.rule)) firstByRule.set(violation.rule, violation);
   }
-  return [...first.values()];
+  return [...firstByRule.values()];
 }
 
 /** Returns `election-safety-6.trace.json` for the rule `Election Safety` and the seed 6. */
@@ -183,8 +183,8 @@ export function reportPath(traceFile: string): string {
  */
 export function writePage({ file, report, steps, trace }: WrittenFinding, commands: readonly string[]): string | null {
   if (report === null) return null;
-  const hints = [...frameLines(trace.frames), ...commands];
-  const page = reportPage({ trace, report, steps, hints });
+  const hints = [...formatFrames(trace.frames), ...commands];
+  const page = buildReportPage({ trace, report, steps, hints });
   if (page === null) return null;
   const path = reportPath(file);
   write(path, page);

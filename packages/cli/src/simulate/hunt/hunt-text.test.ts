@@ -2,12 +2,12 @@ import type { CampaignReport } from '@polder/core/simulation';
 import { expect, test } from 'vitest';
 import { firstPerRule, traceFileName } from './findings.ts';
 import {
-  findingText,
+  formatFinding,
   formatProgress,
   type HuntResult,
-  huntJson,
-  huntSummary,
-  missedExpectations,
+  formatHuntJson,
+  formatHuntSummary,
+  findMissedExpectations,
 } from './hunt-text.ts';
 
 const REPORT: CampaignReport = {
@@ -27,13 +27,13 @@ const REPORT: CampaignReport = {
 
 const violation = (rule: string, seed: number) => ({ rule, seed, sentence: `how ${rule} broke`, atUs: 4_000_000 });
 
-function result(change: Partial<CampaignReport>, other: Partial<HuntResult> = {}): HuntResult {
-  const report = { ...REPORT, ...change };
-  return { report, realSeconds: 10, threads: 2, interrupted: false, findings: [], ...other };
+function createResult(reportOverrides: Partial<CampaignReport>, resultOverrides: Partial<HuntResult> = {}): HuntResult {
+  const report = { ...REPORT, ...reportOverrides };
+  return { report, realSeconds: 10, threads: 2, interrupted: false, findings: [], ...resultOverrides };
 }
 
 test('the JSON has seeds, violations, speed, times and expected events', () => {
-  expect(JSON.parse(huntJson(result({})))).toMatchObject({
+  expect(JSON.parse(formatHuntJson(createResult({})))).toMatchObject({
     seeds: 200,
     violations: [],
     events: 3_000_000,
@@ -48,23 +48,23 @@ test('the JSON has seeds, violations, speed, times and expected events', () => {
 });
 
 test('the summary has the result, the speed and the counts', () => {
-  const text = huntSummary(result({}));
+  const text = formatHuntSummary(createResult({}));
   expect(text).toContain('raft: 200 seeds, no violation\n');
   expect(text).toContain('300,000 per second on 2 threads');
   expect(text).toContain('80× real time');
   expect(text).toContain('5,000 ok, 40 failed, 3 unknown');
   expect(text).toMatch(/the leader changes +in 180 of 200 seeds/);
-  expect(huntSummary(result({}, { interrupted: true }))).toContain('no violation (interrupted)');
-  expect(huntSummary(result({ undecided: 2 }))).toContain('2 histories could not be checked');
+  expect(formatHuntSummary(createResult({}, { interrupted: true }))).toContain('no violation (interrupted)');
+  expect(formatHuntSummary(createResult({ undecided: 2 }))).toContain('2 histories could not be checked');
 });
 
 test('a missing expected event fails a campaign of 100 seeds, and is only reported in a smaller one (D5)', () => {
-  const never = { sometimes: { 'the leader changes': 0, 'a snapshot is installed': 3 } };
-  expect(missedExpectations({ ...REPORT, ...never })).toEqual(['the leader changes']);
-  expect(huntSummary(result(never))).toContain('Never seen: the leader changes. The campaign fails');
-  expect(missedExpectations({ ...REPORT, ...never, seeds: 99 })).toEqual([]);
-  expect(huntSummary(result({ ...never, seeds: 99 }))).toContain('This fails a campaign only with 100 or more seeds');
-  expect(missedExpectations(REPORT)).toEqual([]);
+  const withMissingEvent = { sometimes: { 'the leader changes': 0, 'a snapshot is installed': 3 } };
+  expect(findMissedExpectations({ ...REPORT, ...withMissingEvent })).toEqual(['the leader changes']);
+  expect(formatHuntSummary(createResult(withMissingEvent))).toContain('Never seen: the leader changes. The campaign fails');
+  expect(findMissedExpectations({ ...REPORT, ...withMissingEvent, seeds: 99 })).toEqual([]);
+  expect(formatHuntSummary(createResult({ ...withMissingEvent, seeds: 99 }))).toContain('This fails a campaign only with 100 or more seeds');
+  expect(findMissedExpectations(REPORT)).toEqual([]);
 });
 
 test('explains the lowest seed of each violated invariant, in a file named after both', () => {
@@ -73,18 +73,18 @@ test('explains the lowest seed of each violated invariant, in a file named after
   expect(traceFileName(violation('Election Safety', 5))).toBe('election-safety-5.trace.json');
   expect(traceFileName(violation('../../etc', 5))).toBe('etc-5.trace.json');
   expect(traceFileName(violation('平衡', 5))).toBe('violation-5.trace.json');
-  expect(huntSummary(result({ violations }))).toContain(
+  expect(formatHuntSummary(createResult({ violations }))).toContain(
     '3 violations: Log Matching (seeds 9, 2); Election Safety (seed 5)',
   );
 });
 
 test('describes a violation with its rule, history, faults and the command that replays it', () => {
-  const found = violation('Linearizability', 6);
+  const foundViolation = violation('Linearizability', 6);
   const fault = { type: 'crash', member: 2, power: true } as const;
   const event = { index: 0, process: 4, f: 'read', key: 'k', value: null } as const;
-  const text = findingText(
+  const text = formatFinding(
     {
-      violation: found,
+      violation: foundViolation,
       file: 'out/linearizability-6.trace.json',
       story: [],
       steps: [],
@@ -99,7 +99,7 @@ test('describes a violation with its rule, history, faults and the command that 
         troubleUs: 1,
         script: [{ atUs: 1_000, do: 'fault', fault }],
         frames: [{ from: 1, to: 2, kind: 'append', nth: 0, delaysUs: [] }],
-        violation: found,
+        violation: foundViolation,
         hashes: [],
       },
       report: {
@@ -108,7 +108,7 @@ test('describes a violation with its rule, history, faults and the command that 
           { ...event, index: 1, type: 'ok', time: 3_000 },
         ],
         faultTimes: [{ atUs: 1_000, fault }],
-        violation: found,
+        violation: foundViolation,
       } as never,
     },
     {
@@ -130,9 +130,9 @@ test('describes a violation with its rule, history, faults and the command that 
 
 test('the progress has the seeds, the speed and the expected events', () => {
   const session = { seeds: 50, events: 1_000_000, simulatedUs: 200_000_000 };
-  const pace = { report: REPORT, session, sessionMs: 2_000, fraction: 0.5 };
-  expect(formatProgress(pace, false)).toBe(
+  const progress = { report: REPORT, session, sessionMs: 2_000, fraction: 0.5 };
+  expect(formatProgress(progress, false)).toBe(
     '50 %  200 seeds  25.0 seeds/s  500,000 events/s  100x real time  seen 2/2  no violation',
   );
-  expect(formatProgress(pace, true)).toMatch(/^\[█{10}░{10}\] 200 seeds/);
+  expect(formatProgress(progress, true)).toMatch(/^\[█{10}░{10}\] 200 seeds/);
 });

@@ -1,4 +1,4 @@
-/** Formats the results of a campaign, as text and as JSON. */
+/** Formats the results of a campaign (a search over many seeds), as text and as JSON. */
 import {
   type CampaignReport,
   describeViolation,
@@ -6,9 +6,9 @@ import {
   idleFaults,
   unseen,
 } from '@polder/core/simulation';
-import { grouped, plural } from '../duration.ts';
-import { drawRun, frameLines } from '../picture.ts';
-import { evidenceJson, evidenceLines } from './evidence-text.ts';
+import { formatCount, pluralize } from '../duration.ts';
+import { drawRun, formatFrames } from '../picture.ts';
+import { evidenceJson, formatEvidence } from './evidence-text.ts';
 import type { WrittenFinding } from './findings.ts';
 
 export interface HuntResult {
@@ -26,11 +26,11 @@ export interface HuntResult {
 export const MIN_SEEDS_FOR_COVERAGE = 100;
 
 /** Returns the expected events that never occurred, if the campaign had enough seeds. */
-export function missedExpectations(report: CampaignReport): readonly string[] {
+export function findMissedExpectations(report: CampaignReport): readonly string[] {
   return report.seeds >= MIN_SEEDS_FOR_COVERAGE ? unseen(report) : [];
 }
 
-export function huntJson(result: HuntResult): string {
+export function formatHuntJson(result: HuntResult): string {
   const { report, realSeconds, threads, interrupted, findings, failure } = result;
   const { seeds, violations, events, simulatedUs, sometimes, ...rest } = report;
   return JSON.stringify({
@@ -52,44 +52,44 @@ export function huntJson(result: HuntResult): string {
   });
 }
 
-export function huntSummary(result: HuntResult): string {
+export function formatHuntSummary(result: HuntResult): string {
   const { report, realSeconds, threads, interrupted } = result;
   const { events, simulatedUs, operations, frames, faults, counts } = report;
   const simulatedSeconds = simulatedUs / 1_000_000;
-  const damage = `${grouped(frames.lost)} lost, ${grouped(frames.duplicated)} duplicated, ${grouped(frames.damaged)} damaged`;
+  const damage = `${formatCount(frames.lost)} lost, ${formatCount(frames.duplicated)} duplicated, ${formatCount(frames.damaged)} damaged`;
   const { ok, fail, info } = operations;
   const rows: readonly (readonly [string, string])[] = [
     [
       'events',
-      `${grouped(events)}, ${grouped(perSecond(events, realSeconds))} per second ${threads === null ? 'in each part' : `on ${plural(threads, 'thread')}`}`,
+      `${formatCount(events)}, ${formatCount(perSecond(events, realSeconds))} per second ${threads === null ? 'in each part' : `on ${pluralize(threads, 'thread')}`}`,
     ],
     [
       'simulated',
-      `${grouped(simulatedSeconds)} s in ${realSeconds.toFixed(1)} s${speedText(simulatedSeconds, realSeconds)}`,
+      `${formatCount(simulatedSeconds)} s in ${realSeconds.toFixed(1)} s${formatSpeed(simulatedSeconds, realSeconds)}`,
     ],
-    ['operations', `${grouped(ok)} ok, ${grouped(fail)} failed, ${grouped(info)} unknown`],
-    ['frames', `${grouped(frames.sent)} sent, ${damage}`],
-    ['faults', countList(faults, FAULT_LABELS)],
-    ['reached', countList(counts)],
-    ['stopped', `${plural(report.stopped, 'member')} halted before the end`],
+    ['operations', `${formatCount(ok)} ok, ${formatCount(fail)} failed, ${formatCount(info)} unknown`],
+    ['frames', `${formatCount(frames.sent)} sent, ${damage}`],
+    ['faults', formatCounts(faults, FAULT_LABELS)],
+    ['reached', formatCounts(counts)],
+    ['stopped', `${pluralize(report.stopped, 'member')} halted before the end`],
   ];
   return [
-    `${verdict(report)}${interrupted ? ' (interrupted)' : ''}`,
-    ...undecidedLines(report),
+    `${formatVerdict(report)}${interrupted ? ' (interrupted)' : ''}`,
+    ...formatUndecided(report),
     ...rows.map(([name, text]) => `  ${name.padEnd(12)}${text}`),
-    ...evidenceLines(report),
-    ...idleLines(report),
-    ...sometimesLines(report),
+    ...formatEvidence(report),
+    ...formatUnusedFaults(report),
+    ...formatExpectedEvents(report),
   ].join('\n');
 }
 
 /** Formats a violation: its explanation, and the commands that reproduce it. */
-export function findingText(
+export function formatFinding(
   finding: WrittenFinding,
   commands: { readonly page: string | null; readonly replay: string; readonly lab: string | null },
 ): string {
   return [
-    storyText(finding, finding.trace.violation ?? finding.violation, finding.violation.seed),
+    formatShrunkRun(finding, finding.trace.violation ?? finding.violation, finding.violation.seed),
     '',
     ...(commands.page === null ? [] : [`HTML report: ${commands.page}`]),
     `The trace is ${finding.file}. Replay it with:`,
@@ -100,39 +100,39 @@ export function findingText(
 }
 
 /** Formats a shrunk run: the violated invariant, the events that led to it, and the history with its faults. */
-export function storyText(
+export function formatShrunkRun(
   { trace, report, story, runs, size }: Pick<WrittenFinding, 'trace' | 'report' | 'story' | 'runs' | 'size'>,
   violation: Pick<FoundViolation, 'rule' | 'sentence'>,
   seed: number,
 ): string {
   const countSteps = (kind: 'operation' | 'fault'): number => trace.script.filter((step) => step.do === kind).length;
   const remaining = [
-    plural(trace.members, 'member'),
-    plural(countSteps('operation'), 'operation'),
-    plural(countSteps('fault'), 'fault'),
-    `${plural(trace.frames.length, 'frame')} lost, delayed or duplicated`,
+    pluralize(trace.members, 'member'),
+    pluralize(countSteps('operation'), 'operation'),
+    pluralize(countSteps('fault'), 'fault'),
+    `${pluralize(trace.frames.length, 'frame')} lost, delayed or duplicated`,
   ].join(', ');
-  const drawn =
+  const drawing =
     report === null
       ? []
-      : ['', drawRun({ ...report, story }), ...frameLines(trace.frames, story).map((line) => `  ${line}`)];
-  return [violationHeading(violation, seed), `  ${sizeText(size, runs)}: ${remaining}`, ...drawn].join('\n');
+      : ['', drawRun({ ...report, story }), ...formatFrames(trace.frames, story).map((line) => `  ${line}`)];
+  return [formatViolationHeading(violation, seed), `  ${formatShrinkResult(size, runs)}: ${remaining}`, ...drawing].join('\n');
 }
 
-export function violationHeading({ rule, sentence }: Pick<FoundViolation, 'rule' | 'sentence'>, seed: number): string {
+export function formatViolationHeading({ rule, sentence }: Pick<FoundViolation, 'rule' | 'sentence'>, seed: number): string {
   return `${describeViolation(rule, seed)}:\n  ${sentence}`;
 }
 
-function sizeText(size: WrittenFinding['size'], runs: number): string {
+function formatShrinkResult(size: WrittenFinding['size'], runs: number): string {
   switch (size) {
     case 'minimal':
-      return `shrunk to a minimal trace in ${plural(runs, 'run')}`;
+      return `shrunk to a minimal trace in ${pluralize(runs, 'run')}`;
     case 'smaller':
-      return `shrunk in ${plural(runs, 'run')}, not yet minimal (raise --shrink-for to continue)`;
+      return `shrunk in ${pluralize(runs, 'run')}, not yet minimal (raise --shrink-for to continue)`;
     case 'whole':
       return 'not shrunk, because a replay does not reproduce the violation';
     case 'interrupted':
-      return runs === 0 ? 'not shrunk, because there was no time' : sizeText('smaller', runs);
+      return runs === 0 ? 'not shrunk, because there was no time' : formatShrinkResult('smaller', runs);
     default:
       return size satisfies never;
   }
@@ -148,64 +148,64 @@ export interface HuntProgress {
 }
 
 /** Returns a line such as `[██░░] 412 seeds  38.0 seeds/s  512,000 events/s  320x real time  seen 5/6  no violation`. */
-export function formatProgress({ report, session, sessionMs, fraction }: HuntProgress, bar: boolean): string {
+export function formatProgress({ report, session, sessionMs, fraction }: HuntProgress, showBar: boolean): string {
   const seconds = Math.max(sessionMs, 1) / 1_000;
   const expectedEvents = Object.keys(report.sometimes).length;
   const filled = Math.round(Math.min(1, Math.max(0, fraction)) * 20);
   const parts = [
-    plural(report.seeds, 'seed'),
+    pluralize(report.seeds, 'seed'),
     `${(session.seeds / seconds).toFixed(1)} seeds/s`,
-    `${grouped(session.events / seconds)} events/s`,
-    `${grouped(session.simulatedUs / 1_000_000 / seconds)}x real time`,
+    `${formatCount(session.events / seconds)} events/s`,
+    `${formatCount(session.simulatedUs / 1_000_000 / seconds)}x real time`,
     ...(expectedEvents === 0 ? [] : [`seen ${expectedEvents - unseen(report).length}/${expectedEvents}`]),
-    report.violations.length === 0 ? 'no violation' : plural(report.violations.length, 'violation'),
+    report.violations.length === 0 ? 'no violation' : pluralize(report.violations.length, 'violation'),
   ];
-  const done = bar ? `[${'█'.repeat(filled)}${'░'.repeat(20 - filled)}] ` : `${Math.floor(fraction * 100)} %  `;
-  return done + parts.join('  ');
+  const progressPrefix = showBar ? `[${'█'.repeat(filled)}${'░'.repeat(20 - filled)}] ` : `${Math.floor(fraction * 100)} %  `;
+  return progressPrefix + parts.join('  ');
 }
 
-function verdict({ scenario, seeds, violations }: CampaignReport): string {
-  const what = violations.length === 0 ? 'no violation' : plural(violations.length, 'violation');
-  const which = violations.length === 0 ? '' : `: ${violationList(violations)}`;
-  return `${scenario}: ${plural(seeds, 'seed')}, ${what}${which}`;
+function formatVerdict({ scenario, seeds, violations }: CampaignReport): string {
+  const outcome = violations.length === 0 ? 'no violation' : pluralize(violations.length, 'violation');
+  const details = violations.length === 0 ? '' : `: ${formatViolations(violations)}`;
+  return `${scenario}: ${pluralize(seeds, 'seed')}, ${outcome}${details}`;
 }
 
-function violationList(violations: CampaignReport['violations']): string {
+function formatViolations(violations: CampaignReport['violations']): string {
   const byRule = new Map<string, number[]>();
   for (const { rule, seed } of violations) byRule.set(rule, [...(byRule.get(rule) ?? []), seed]);
   return [...byRule]
     .map(([rule, seeds]) => {
-      const named = seeds.slice(0, 5).join(', ');
-      return `${rule} (${seeds.length === 1 ? 'seed' : 'seeds'} ${named}${seeds.length > 5 ? ', …' : ''})`;
+      const firstSeeds = seeds.slice(0, 5).join(', ');
+      return `${rule} (${seeds.length === 1 ? 'seed' : 'seeds'} ${firstSeeds}${seeds.length > 5 ? ', …' : ''})`;
     })
     .join('; ');
 }
 
-function undecidedLines({ undecided, firstUndecided: first }: CampaignReport): string[] {
+function formatUndecided({ undecided, firstUndecided: first }: CampaignReport): string[] {
   if (undecided === 0) return [];
   return [
-    `  ${'undecided'.padEnd(12)}${grouped(undecided)} ${undecided === 1 ? 'history' : 'histories'} could not be checked`,
+    `  ${'undecided'.padEnd(12)}${formatCount(undecided)} ${undecided === 1 ? 'history' : 'histories'} could not be checked`,
     ...(first === undefined ? [] : [`${' '.repeat(14)}seed ${first.seed}: ${first.reason}`]),
   ];
 }
 
 /** Lists faults that were never injected. A search that stopped at a violation has too few seeds for that to matter. */
-function idleLines(report: CampaignReport): string[] {
-  const idle = idleFaults(report);
-  if (idle.length === 0 || report.seeds === 0 || report.violations.length > 0) return [];
+function formatUnusedFaults(report: CampaignReport): string[] {
+  const unusedFaults = idleFaults(report);
+  if (unusedFaults.length === 0 || report.seeds === 0 || report.violations.length > 0) return [];
   return [
-    `These faults were never injected, so they are untested: ${idle.join(', ')}.`,
+    `These faults were never injected, so they are untested: ${unusedFaults.join(', ')}.`,
     '  Run more seeds, or meet their preconditions, such as a second member or one that reports itself as leader.',
   ];
 }
 
-function sometimesLines(report: CampaignReport): string[] {
+function formatExpectedEvents(report: CampaignReport): string[] {
   const names = Object.keys(report.sometimes);
   if (names.length === 0 || report.seeds === 0) return [];
   const width = Math.max(...names.map((name) => name.length));
   const lines = names.map((name) => {
     const count = report.sometimes[name] ?? 0;
-    return `  ${name.padEnd(width)}  ${count === 0 ? 'never' : `in ${grouped(count)} of ${plural(report.seeds, 'seed')}`}`;
+    return `  ${name.padEnd(width)}  ${count === 0 ? 'never' : `in ${formatCount(count)} of ${pluralize(report.seeds, 'seed')}`}`;
   });
   const missing = unseen(report);
   if (missing.length === 0) return ['seen:', ...lines];
@@ -216,10 +216,10 @@ function sometimesLines(report: CampaignReport): string[] {
   return ['seen:', ...lines, `Never seen: ${missing.join('; ')}. ${consequence}.`];
 }
 
-function speedText(simulatedSeconds: number, realSeconds: number): string {
+function formatSpeed(simulatedSeconds: number, realSeconds: number): string {
   if (realSeconds <= 0) return '';
   const factor = simulatedSeconds / realSeconds;
-  return `, ${factor >= 10 ? grouped(factor) : factor.toPrecision(2)}× real time`;
+  return `, ${factor >= 10 ? formatCount(factor) : factor.toPrecision(2)}× real time`;
 }
 
 /** Printed names for the fault types whose names in traces and `--json` do not explain themselves. */
@@ -228,8 +228,8 @@ const FAULT_LABELS = new Map([
   ['control', 'operator command'],
 ]);
 
-function countList(counts: Readonly<Record<string, number | undefined>>, labels?: ReadonlyMap<string, string>): string {
-  const parts = Object.entries(counts).map(([name, count]) => `${labels?.get(name) ?? name} ${grouped(count ?? 0)}`);
+function formatCounts(counts: Readonly<Record<string, number | undefined>>, labels?: ReadonlyMap<string, string>): string {
+  const parts = Object.entries(counts).map(([name, count]) => `${labels?.get(name) ?? name} ${formatCount(count ?? 0)}`);
   return parts.length === 0 ? 'none' : parts.join(', ');
 }
 

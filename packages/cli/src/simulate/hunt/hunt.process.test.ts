@@ -45,9 +45,9 @@ beforeEach(() => {
   writeFileSync(join(folder, 'own.mjs'), SCENARIOS);
 });
 
-/** Sends the signal once the scenario says that it is spinning. */
-async function polder(words: string, signal?: NodeJS.Signals) {
-  const child = spawn(process.execPath, [join(PACKAGES, 'cli/bin/polder.js'), ...words.split(' ')], { cwd: folder });
+/** Runs the command. If `signal` is given, sends it once the scenario prints that it is in a busy loop. */
+async function polder(commandLine: string, signal?: NodeJS.Signals) {
+  const child = spawn(process.execPath, [join(PACKAGES, 'cli/bin/polder.js'), ...commandLine.split(' ')], { cwd: folder });
   let [out, progress] = ['', ''];
   child.stdout.on('data', (chunk) => (out += chunk));
   child.stderr.on('data', (chunk) => {
@@ -58,8 +58,8 @@ async function polder(words: string, signal?: NodeJS.Signals) {
   return { code, out, progress };
 }
 
-function hunt(name: string, more = '', signal?: NodeJS.Signals): ReturnType<typeof polder> {
-  return polder(`hunt --scenario own.mjs --export ${name} --threads 1 --seeds 5 ${more}`.trim(), signal);
+function hunt(name: string, extraFlags = '', signal?: NodeJS.Signals): ReturnType<typeof polder> {
+  return polder(`hunt --scenario own.mjs --export ${name} --threads 1 --seeds 5 ${extraFlags}`.trim(), signal);
 }
 
 function readSavedTrace(): Trace {
@@ -74,9 +74,9 @@ test('prints the violation and saves the trace before shrinking, so both survive
 
 test.each([
   ['while it shrinks', 'spinsWhenShort', ''],
-  ['while it goes on with other seeds', 'spinsLater', '--keep-going'],
-])('Ctrl-C %s prints the violation and keeps its trace', async (_, name, more) => {
-  const { code, out } = await hunt(name, more, 'SIGINT');
+  ['while it continues with other seeds', 'spinsLater', '--keep-going'],
+])('Ctrl-C %s prints the violation and keeps its trace', async (_, name, extraFlags) => {
+  const { code, out } = await hunt(name, extraFlags, 'SIGINT');
   expect(out).toContain('Seed 1 violates the invariant "Never":');
   expect(out).toContain('(interrupted)');
   expect([code, readSavedTrace().seed]).toEqual([1, 1]);
@@ -113,8 +113,8 @@ test('keeps an earlier violation when a later seed cannot run', async () => {
 test('shrinking has a time limit, and `replay --shrink` continues from there', async () => {
   const { out } = await hunt('plain', '--shrink-for 1ms');
   expect(out).toContain('not yet minimal');
-  const again = await polder('replay polder-traces/never-1.trace.json --scenario own.mjs --export plain --shrink');
-  expect(again.out).toContain('shrunk.trace.json: minimal');
+  const replay = await polder('replay polder-traces/never-1.trace.json --scenario own.mjs --export plain --shrink');
+  expect(replay.out).toContain('shrunk.trace.json: minimal');
 });
 
 test('several threads leave only the files of the lowest seed', async () => {

@@ -1,4 +1,4 @@
-/** `polder hunt`: runs a campaign on several threads, and saves the violations. */
+/** `polder hunt`: runs a campaign (a search over many seeds) on several threads, and saves the violations. */
 import { existsSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { isAbsolute, relative } from 'node:path';
@@ -13,15 +13,15 @@ import { Interrupted, type WorkerThread, withThreads } from '../threads/worker-t
 import { Campaign } from './campaign.ts';
 import { Findings, firstPerRule, reportPath, type WrittenFinding, writePage } from './findings.ts';
 import {
-  findingText,
+  formatFinding,
   formatProgress,
   type HuntProgress,
   type HuntResult,
-  huntJson,
-  huntSummary,
-  missedExpectations,
+  formatHuntJson,
+  formatHuntSummary,
+  findMissedExpectations,
 } from './hunt-text.ts';
-import { mergeAdvice, type Part, type PartSelector, partResultPath, resolvePart } from './part.ts';
+import { formatMergeAdvice, type Part, type PartSelector, partResultPath, resolvePart } from './part.ts';
 import { assertSameCampaign, type CampaignProgress, readResumeFile, writeResumeFile } from './resume-file.ts';
 
 export interface HuntFlags extends ScenarioFlags {
@@ -46,15 +46,15 @@ export async function hunt(flags: HuntFlags, terminal: Terminal, signal: AbortSi
   const source = sourceOf(flags);
   const part = flags.part === undefined ? undefined : resolvePart(flags.part, flags);
   const { seeds = Number.POSITIVE_INFINITY } = part ?? flags;
-  const count = Math.min(flags.threads ?? availableParallelism(), seeds);
-  const result = await withThreads(count, signal, (threads) =>
+  const threadCount = Math.min(flags.threads ?? availableParallelism(), seeds);
+  const result = await withThreads(threadCount, signal, (threads) =>
     new Hunt(flags, part, source, terminal, signal).run(threads),
   );
-  terminal.data(flags.json === true ? huntJson(result) : huntSummary(result));
-  if (part !== undefined) terminal.progress(mergeAdvice(part, flags));
+  terminal.data(flags.json === true ? formatHuntJson(result) : formatHuntSummary(result));
+  if (part !== undefined) terminal.progress(formatMergeAdvice(part, flags));
   // A single part may miss expected events that other parts reach.
-  const missed = part === undefined ? missedExpectations(result.report) : [];
-  return result.report.violations.length > 0 || missed.length > 0 ? ExitCode.failure : ExitCode.ok;
+  const missedEvents = part === undefined ? findMissedExpectations(result.report) : [];
+  return result.report.violations.length > 0 || missedEvents.length > 0 ? ExitCode.failure : ExitCode.ok;
 }
 
 class Hunt {
@@ -64,7 +64,7 @@ class Hunt {
   readonly #terminal: Terminal;
   readonly #signal: AbortSignal;
   readonly #findings: Findings;
-  #isInLab = false;
+  #canRewind = false;
 
   constructor(
     flags: HuntFlags,
@@ -96,8 +96,8 @@ class Hunt {
       onChunk: save,
       onViolation: (violation, thread) => this.#findings.record(violation, thread, (text) => line.print(text)),
     });
-    const line: ProgressLine = new ProgressLine(this.#terminal, (bar) =>
-      formatProgress(measureProgress(campaign.progress, before, { ...this.#flags, seeds }), bar),
+    const line: ProgressLine = new ProgressLine(this.#terminal, (isTty) =>
+      formatProgress(measureProgress(campaign.progress, before, { ...this.#flags, seeds }), isTty),
     );
     try {
       await campaign.run(threads);
@@ -109,8 +109,8 @@ class Hunt {
     if (failure === null) save(campaign.progress);
     else if (report.violations.length === 0) throw failure;
     else this.#terminal.progress(`The search stopped early: ${messageOf(failure)}`);
-    const known = new Set(before.report.violations.map(({ seed }) => seed));
-    const findings = await this.#explainAll(this.#selectViolations(report, known), known, first as WorkerThread);
+    const earlierSeeds = new Set(before.report.violations.map(({ seed }) => seed));
+    const findings = await this.#explainAll(this.#selectViolations(report, earlierSeeds), earlierSeeds, first as WorkerThread);
     return {
       report,
       realSeconds: realMs / 1_000,
@@ -139,7 +139,7 @@ class Hunt {
       throw error;
     }
     const { empty, hash, isInLab } = description;
-    this.#isInLab = isInLab;
+    this.#canRewind = isInLab;
     const fresh: CampaignProgress = { done: [], report: empty, realMs: 0 };
     if (path === undefined) return { before: fresh, save: () => {} };
     const identity = { scenario: toScenarioFlags(this.#source).join(' '), hash, hashOfSeed, ...(part && { part }) };
@@ -149,34 +149,35 @@ class Hunt {
   }
 
   /** Chooses the violations to shrink: one for each rule with --keep-going, else one. Skips those of earlier sessions. */
-  #selectViolations(report: CampaignReport, known: ReadonlySet<number>): readonly FoundViolation[] {
+  #selectViolations(report: CampaignReport, earlierSeeds: ReadonlySet<number>): readonly FoundViolation[] {
     const violations = traceable(report);
-    // An earlier session may have ended before it had shrunk a trace. The page is written last.
+    // An earlier session may have ended before it had shrunk a trace. The HTML report is written last, so it marks
+    // completion.
     const isUnexplained = (violation: FoundViolation): boolean => {
       const file = this.#findings.fileOf(violation);
-      return !known.has(violation.seed) || !existsSync(file) || !existsSync(reportPath(file));
+      return !earlierSeeds.has(violation.seed) || !existsSync(file) || !existsSync(reportPath(file));
     };
     if (this.#flags.keepGoing === true) return firstPerRule(violations).filter(isUnexplained);
-    const fresh = violations.filter(({ seed }) => !known.has(seed));
+    const fresh = violations.filter(({ seed }) => !earlierSeeds.has(seed));
     return [...fresh, ...violations.filter(isUnexplained)].slice(0, 1);
   }
 
   async #explainAll(
     violations: readonly FoundViolation[],
-    known: ReadonlySet<number>,
+    earlierSeeds: ReadonlySet<number>,
     thread: WorkerThread,
   ): Promise<WrittenFinding[]> {
     const findings: WrittenFinding[] = [];
     for (const violation of violations) {
-      const written = await this.#findings.explain(violation, thread);
-      if (written === 'gone') this.#onNotReproduced(violation, known.has(violation.seed));
-      if (written === null || written === 'gone') continue;
-      findings.push(written);
-      const replay = this.#commandFor('replay', written.file);
-      const lab = this.#isInLab ? this.#commandFor('lab', written.file) : null;
+      const finding = await this.#findings.explain(violation, thread);
+      if (finding === 'gone') this.#onNotReproduced(violation, earlierSeeds.has(violation.seed));
+      if (finding === null || finding === 'gone') continue;
+      findings.push(finding);
+      const replay = this.#commandFor('replay', finding.file);
+      const lab = this.#canRewind ? this.#commandFor('lab', finding.file) : null;
       const hints = [`Replay it with: ${replay}`, ...(lab === null ? [] : [`Change what happens with: ${lab}`])];
-      const page = writePage(written, hints);
-      if (this.#flags.json !== true) this.#terminal.data(findingText(written, { page, replay, lab }));
+      const page = writePage(finding, hints);
+      if (this.#flags.json !== true) this.#terminal.data(formatFinding(finding, { page, replay, lab }));
     }
     return findings;
   }
@@ -221,6 +222,6 @@ function measureProgress(
 /** Shortens a path relative to the working directory, and quotes it for a shell. */
 function quotePath(word: string): string {
   const relativePath = isAbsolute(word) ? relative('.', word) : word;
-  const short = relativePath.length < word.length ? relativePath : word;
-  return shellWord(short);
+  const shortest = relativePath.length < word.length ? relativePath : word;
+  return shellWord(shortest);
 }

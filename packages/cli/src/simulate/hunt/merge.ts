@@ -3,9 +3,9 @@ import { addReports, type CampaignReport } from '@polder/core/simulation';
 import { CommandError, ExitCode } from '../../exit-code.ts';
 import { polderCommand, shellWord } from '../../shell-word.ts';
 import type { Terminal } from '../../terminal.ts';
-import { plural } from '../duration.ts';
+import { pluralize } from '../duration.ts';
 import { splitFlags } from '../scenarios.ts';
-import { type HuntResult, huntJson, huntSummary, missedExpectations } from './hunt-text.ts';
+import { type HuntResult, formatHuntJson, formatHuntSummary, findMissedExpectations } from './hunt-text.ts';
 import type { Part } from './part.ts';
 import { type ResumeFile, readResumeFile } from './resume-file.ts';
 
@@ -27,7 +27,7 @@ interface MergeProblems {
 
 /** Returns 1 for a violation, else 2 if seeds are missing, else what `polder hunt` returns for the whole campaign. */
 export function mergeParts(paths: readonly string[], flags: { readonly json?: boolean }, terminal: Terminal): ExitCode {
-  const { own: selected, doubts: problems } = selectParts(paths.map(readPart));
+  const { selected, problems } = selectParts(paths.map(readPart));
   const report = selected.map((file) => file.report).reduce((sum, each) => addReports(sum, each));
   const violations = [...report.violations].sort((a, b) => a.seed - b.seed);
   const result: HuntResult = {
@@ -38,14 +38,14 @@ export function mergeParts(paths: readonly string[], flags: { readonly json?: bo
     findings: [],
   };
   terminal.data(
-    flags.json === true ? JSON.stringify({ ...JSON.parse(huntJson(result)), ...problems }) : huntSummary(result),
+    flags.json === true ? JSON.stringify({ ...JSON.parse(formatHuntJson(result)), ...problems }) : formatHuntSummary(result),
   );
   for (const line of formatProblems(problems, selected)) terminal.progress(line);
   for (const line of formatRerunHint(result.report, selected[0] as PartFile)) terminal.progress(line);
   if (violations.length > 0) return ExitCode.failure;
-  const { repeated: _, ...serious } = problems;
-  if (Object.values(serious).some((list) => list.length > 0)) return ExitCode.unknown;
-  return missedExpectations(result.report).length > 0 ? ExitCode.failure : ExitCode.ok;
+  const { repeated: _, ...blockingProblems } = problems;
+  if (Object.values(blockingProblems).some((list) => list.length > 0)) return ExitCode.unknown;
+  return findMissedExpectations(result.report).length > 0 ? ExitCode.failure : ExitCode.ok;
 }
 
 function readPart(path: string): PartFile {
@@ -56,38 +56,38 @@ function readPart(path: string): PartFile {
   return { ...saved, part, path };
 }
 
-function mergeError(path: string, why: string): CommandError {
+function mergeError(path: string, reason: string): CommandError {
   return new CommandError(
     ExitCode.unknown,
-    `Cannot merge ${path}: ${why}. Give the files that "polder hunt --part" wrote.`,
+    `Cannot merge ${path}: ${reason}. Give the files that "polder hunt --part" wrote.`,
   );
 }
 
 /** Chooses the campaign to which most files belong, and one file for each of its parts. */
-function selectParts(files: readonly PartFile[]): { own: PartFile[]; doubts: MergeProblems } {
+function selectParts(files: readonly PartFile[]): { selected: PartFile[]; problems: MergeProblems } {
   const filesOfSameCampaign = (file: PartFile): PartFile[] =>
     files.filter((other) => campaignKey(other) === campaignKey(file));
-  const main = files.map(filesOfSameCampaign).reduce((max, each) => (each.length > max.length ? each : max));
-  const first = main[0] as PartFile;
+  const campaignFiles = files.map(filesOfSameCampaign).reduce((max, each) => (each.length > max.length ? each : max));
+  const first = campaignFiles[0] as PartFile;
   // A part that ran twice counts once, with the file that has more seeds.
-  const selected = [...new Set(main.map(({ part }) => part.index))].map((index) =>
-    main
+  const selected = [...new Set(campaignFiles.map(({ part }) => part.index))].map((index) =>
+    campaignFiles
       .filter(({ part }) => part.index === index)
       .reduce((best, each) => (each.report.seeds > best.report.seeds ? each : best)),
   );
   selected.sort((a, b) => a.part.index - b.part.index);
-  const present = new Set(selected.map(({ part }) => part.index));
+  const presentIndexes = new Set(selected.map(({ part }) => part.index));
   return {
-    own: selected,
-    doubts: {
-      missing: Array.from({ length: first.part.count }, (_, i) => i + 1).filter((index) => !present.has(index)),
+    selected,
+    problems: {
+      missing: Array.from({ length: first.part.count }, (_, i) => i + 1).filter((index) => !presentIndexes.has(index)),
       foreign: files
-        .filter((file) => !main.includes(file))
+        .filter((file) => !campaignFiles.includes(file))
         .map((file) => `${file.path}: ${describeDifference(file, first)}`),
-      repeated: main.filter((file) => !selected.includes(file)).map(({ path }) => path),
+      repeated: campaignFiles.filter((file) => !selected.includes(file)).map(({ path }) => path),
       unfinished: selected
         .filter(({ report, part }) => report.violations.length === 0 && report.seeds < part.seeds)
-        .map(({ part, report }) => `part ${part.index} ran ${report.seeds} of ${plural(part.seeds, 'seed')}`),
+        .map(({ part, report }) => `part ${part.index} ran ${report.seeds} of ${pluralize(part.seeds, 'seed')}`),
     },
   };
 }
@@ -105,7 +105,7 @@ function describeDifference(file: PartFile, first: PartFile): string {
     return `it ran the scenario ${file.report.scenario}, not ${first.report.scenario}`;
   }
   const describeSeeds = ({ part: { count, whole } }: PartFile): string =>
-    `one of ${plural(count, 'part')} of --from ${whole.from} --seeds ${whole.seeds}`;
+    `one of ${pluralize(count, 'part')} of --from ${whole.from} --seeds ${whole.seeds}`;
   if (describeSeeds(file) !== describeSeeds(first)) return `it is ${describeSeeds(file)}, not ${describeSeeds(first)}`;
   return `it ran other code, in which seed ${file.hashOfSeed} runs differently`;
 }
@@ -123,7 +123,9 @@ function formatProblems(
   ];
 }
 
-/** Prints a command that reproduces the first violation, because the traces may be on machines that no longer exist. */
+/**
+ * Returns a command that reproduces the first violation, because the traces may be on machines that no longer exist.
+ */
 function formatRerunHint({ violations }: CampaignReport, { scenario }: PartFile): string[] {
   const [first] = violations;
   if (first === undefined) return [];

@@ -15,8 +15,8 @@ beforeEach(() => {
 
 test('the parts of a campaign cover each of its seeds exactly once', () => {
   fc.assert(
-    fc.property(fc.integer({ min: 0, max: 50 }), fc.integer({ min: 1, max: 40 }), fc.nat(200), (from, count, more) => {
-      const seeds = count + more;
+    fc.property(fc.integer({ min: 0, max: 50 }), fc.integer({ min: 1, max: 40 }), fc.nat(200), (from, count, extra) => {
+      const seeds = count + extra;
       const parts = Array.from({ length: count }, (_, i) => resolvePart({ index: i + 1, count }, { from, seeds }));
       const run = parts.flatMap((part) => Array.from({ length: part.seeds }, (_, i) => part.from + i));
       expect(run).toEqual(Array.from({ length: seeds }, (_, i) => from + i));
@@ -55,11 +55,11 @@ function writePart({
   hash = 'abc',
   whole = WHOLE,
   violations = [],
-  ...more
+  ...extra
 }: PartOptions): string {
   const path = join(directory, `part-${name}.json`);
   const part = resolvePart({ index, count: 4 }, whole);
-  const { seeds = part.seeds, scenario = 'raft', source = 'a.ts' } = more;
+  const { seeds = part.seeds, scenario = 'raft', source = 'a.ts' } = extra;
   const report = { ...EMPTY, scenario, seeds, events: 100 * seeds, violations };
   const done = [[part.from, part.from + seeds - 1]] as const;
   const identity = { scenario: `--scenario ${source}`, hash, hashOfSeed: 1, part };
@@ -94,12 +94,12 @@ test('lists missing, unfinished and foreign parts, and exits with 2', () => {
     code: 2,
     said: 'Missing: part 2, 4 of 4.',
   });
-  const all = [1, 2, 3].map((index) => writePart({ index }));
-  expect(merge(...all, writePart({ index: 4, seeds: 7 }))).toMatchObject({
+  const firstThree = [1, 2, 3].map((index) => writePart({ index }));
+  expect(merge(...firstThree, writePart({ index: 4, seeds: 7 }))).toMatchObject({
     code: 2,
     said: 'Not finished: part 4 ran 7 of 10 seeds.',
   });
-  for (const [other, why] of [
+  for (const [overrides, reason] of [
     [{ scenario: 'paxos' }, 'it ran the scenario paxos, not raft'],
     [{ hash: 'other' }, 'it ran other code, in which seed 1 runs differently'],
     [
@@ -107,17 +107,17 @@ test('lists missing, unfinished and foreign parts, and exits with 2', () => {
       'it is one of 4 parts of --from 41 --seeds 40, not one of 4 parts of --from 1',
     ],
   ] as const) {
-    const { code, report, said: stderr } = merge(writePart({ index: 4, ...other }), ...all);
+    const { code, report, said: stderr } = merge(writePart({ index: 4, ...overrides }), ...firstThree);
     expect(report).toMatchObject({ seeds: 30, missing: [4] });
-    expect(stderr).toContain(why);
+    expect(stderr).toContain(reason);
     expect(code).toBe(2);
   }
 });
 
 test('counts a part that ran twice only once', () => {
-  const again = writePart({ index: 2, name: '2-again', seeds: 4 });
-  const { code, report, said: stderr } = merge(again, ...[1, 2, 3, 4].map((index) => writePart({ index })));
-  expect(report).toMatchObject({ seeds: 40, repeated: [again] });
+  const duplicate = writePart({ index: 2, name: '2-again', seeds: 4 });
+  const { code, report, said: stderr } = merge(duplicate, ...[1, 2, 3, 4].map((index) => writePart({ index })));
+  expect(report).toMatchObject({ seeds: 40, repeated: [duplicate] });
   expect(stderr).toContain('another file has the same part');
   expect(code).toBe(0);
 });
@@ -129,8 +129,8 @@ test('a violation exits with 1, even if its part ended early and other parts are
     sentence: 'two leaders',
     atUs: 1,
   });
-  const found = writePart({ index: 3, seeds: 5, violations: [violation(25)] });
-  const { code, report, said: stderr } = merge(found, writePart({ index: 2, violations: [violation(12)] }));
+  const failingPart = writePart({ index: 3, seeds: 5, violations: [violation(25)] });
+  const { code, report, said: stderr } = merge(failingPart, writePart({ index: 2, violations: [violation(12)] }));
   expect(report).toMatchObject({ violations: [{ seed: 12 }, { seed: 25 }], unfinished: [] });
   expect(stderr).toContain('polder hunt --scenario a.ts --seeds 1 --from 12');
   expect(code).toBe(1);

@@ -1,4 +1,7 @@
-/** Shards a campaign into parts, for any number of machines. Together they run each seed exactly once. */
+/**
+ * Shards a campaign (a search over many seeds) into parts, for any number of machines. Together the parts run each seed
+ * exactly once.
+ */
 import { join } from 'node:path';
 import { InvalidArgumentError } from 'commander';
 import { CommandError, ExitCode } from '../../exit-code.ts';
@@ -48,8 +51,8 @@ export function resolvePart(
   }
   if (seeds < count)
     throw usageError(`${name} needs at least ${count} seeds, so that each part has one. Use fewer parts.`);
-  const [first, next] = [index - 1, index].map((before) => Math.floor((before * seeds) / count)) as [number, number];
-  return { index, count, from: from + first, seeds: next - first, whole: { from, seeds } };
+  const [firstOffset, endOffset] = [index - 1, index].map((partsBefore) => Math.floor((partsBefore * seeds) / count)) as [number, number];
+  return { index, count, from: from + firstOffset, seeds: endOffset - firstOffset, whole: { from, seeds } };
 }
 
 /** Returns the file for the result of a part, and creates its directory. */
@@ -65,7 +68,7 @@ export function partResultPath({ index, count }: PartSelector, directory: string
 }
 
 /** Returns the hint that tells users how to merge the parts. */
-export function mergeAdvice(
+export function formatMergeAdvice(
   part: PartSelector,
   { resume, out }: { readonly resume?: string; readonly out: string },
 ): string {

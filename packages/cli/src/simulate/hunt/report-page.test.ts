@@ -1,7 +1,7 @@
 import { inflateSync } from 'node:zlib';
 import type { RunReport, Trace } from '@polder/core/simulation';
 import { expect, test } from 'vitest';
-import { reportPage } from './report-page.ts';
+import { buildReportPage } from './report-page.ts';
 
 test('the report page embeds the run encoded, so that user text cannot become markup', () => {
   const value = '</script><img src=x onerror=alert(1)>$&';
@@ -9,7 +9,7 @@ test('the report page embeds the run encoded, so that user text cannot become ma
   const trace = { scenario: value, seed: 1, violation } as Trace;
   const history = [{ index: 0, process: 0, type: 'invoke', f: value, key: value, value, time: 0 }];
   const report = { members: 3, history, violation } as unknown as RunReport;
-  const page = reportPage({ trace, report, steps: [], hints: [value] }) ?? '';
+  const page = buildReportPage({ trace, report, steps: [], hints: [value] }) ?? '';
   expect(page).toMatch(/^<!doctype html>/i);
   expect(page).not.toContain('alert(1)');
   const [, packed = ''] = /<script type="text\/plain" id="run">([\w+/=]+)<\/script>/.exec(page) ?? [];

@@ -1,4 +1,4 @@
-/** Embeds a run in the lab's report page, which opens without a server. */
+/** Embeds a run in the HTML report template of `polder lab`, which opens without a server. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { deflateSync } from 'node:zlib';
@@ -17,7 +17,7 @@ export interface ReportedRun {
 const PLACEHOLDER = 'NOTHING</script>';
 
 /** Returns null if the lab's page is not built. */
-export function reportPage({ trace, report, steps, hints }: ReportedRun): string | null {
+export function buildReportPage({ trace, report, steps, hints }: ReportedRun): string | null {
   const template = readTemplate(join(labDistDirectory(), 'report.html'));
   if (template === null) return null;
   const { members, history, violation } = report;

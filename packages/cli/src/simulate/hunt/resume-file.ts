@@ -1,4 +1,7 @@
-/** Saves the progress of a campaign, so that it can continue after it was stopped or killed. */
+/**
+ * Saves the progress of a campaign (a search over many seeds by `polder hunt`), so that it can continue after it was
+ * stopped or killed.
+ */
 import { existsSync, writeFileSync } from 'node:fs';
 import type { CampaignReport } from '@polder/core/simulation';
 import { CommandError, ExitCode, messageOf } from '../../exit-code.ts';
@@ -20,7 +23,7 @@ export interface CampaignIdentity {
   readonly hashOfSeed: number;
 }
 
-/** `part` is absent for a whole campaign. */
+/** `part` identifies the shard of the campaign, and is absent if the campaign is not sharded. */
 type PartIdentity = CampaignIdentity & { readonly part?: Part };
 
 export interface CampaignProgress {
@@ -53,7 +56,7 @@ export function assertSameCampaign(path: string, saved: PartIdentity, current: P
   if (saved.scenario !== current.scenario)
     throw resumeError(path, `it belongs to another campaign, with ${saved.scenario}`);
   if (JSON.stringify(saved.part) !== JSON.stringify(current.part)) {
-    throw resumeError(path, `it belongs to ${partText(saved.part)}, not to ${partText(current.part)}`);
+    throw resumeError(path, `it belongs to ${describePart(saved.part)}, not to ${describePart(current.part)}`);
   }
   if (saved.hash === current.hash) return;
   throw resumeError(path, `the code has changed since, because seed ${saved.hashOfSeed} runs differently`);
@@ -67,12 +70,12 @@ export function writeResumeFile(path: string, identity: PartIdentity, progress: 
   replaceFile(temporary, path);
 }
 
-function partText(part: Part | undefined): string {
+function describePart(part: Part | undefined): string {
   if (part === undefined) return 'a whole campaign';
   const { index, count, whole } = part;
   return `part ${index}/${count} of --from ${whole.from} --seeds ${whole.seeds}`;
 }
 
-function resumeError(path: string, why: string): CommandError {
-  return new CommandError(ExitCode.unknown, `Cannot resume from ${path}: ${why}. To start again, use another file.`);
+function resumeError(path: string, reason: string): CommandError {
+  return new CommandError(ExitCode.unknown, `Cannot resume from ${path}: ${reason}. To start again, use another file.`);
 }

@@ -14,10 +14,10 @@ test('hands out each pending seed once, in order, in chunks of any size', () => 
       fc.array(range, { maxLength: 4 }),
       fc.array(fc.integer({ min: 1, max: 12 }), { minLength: 1 }),
       (from, seeds, ranges, chunkSizes) => {
-        const done = ranges.map(([first, more]): SeedRange => [first, first + more]);
+        const done = ranges.map(([first, extraSeeds]): SeedRange => [first, first + extraSeeds]);
         const ledger = new SeedLedger(from, seeds, done);
-        const before = new Set(expandRanges(done));
-        const expected = Array.from({ length: seeds }, (_, i) => from + i).filter((seed) => !before.has(seed));
+        const alreadyDone = new Set(expandRanges(done));
+        const expected = Array.from({ length: seeds }, (_, i) => from + i).filter((seed) => !alreadyDone.has(seed));
         const claimed: number[] = [];
         for (let i = 0; ; i++) {
           expect(ledger.left).toBe(expected.length - claimed.length);
@@ -27,7 +27,7 @@ test('hands out each pending seed once, in order, in chunks of any size', () => 
           ledger.finish(chunk.from, chunk.seeds);
         }
         expect(claimed).toEqual(expected);
-        expect(expandRanges(ledger.done)).toEqual([...new Set([...before, ...expected])].sort((a, b) => a - b));
+        expect(expandRanges(ledger.done)).toEqual([...new Set([...alreadyDone, ...expected])].sort((a, b) => a - b));
       },
     ),
   );

@@ -4,18 +4,18 @@
 export type SeedRange = readonly [first: number, last: number];
 
 export class SeedLedger {
-  readonly #last: number;
-  #done: SeedRange[];
-  #next: number;
+  readonly #lastSeed: number;
+  #doneRanges: SeedRange[];
+  #nextSeed: number;
   #remaining: number;
 
   /** Covers `seeds` seeds (which may be Infinity) starting at `from`, except those already done. */
   constructor(from: number, seeds: number, done: readonly SeedRange[] = []) {
-    this.#next = from;
-    this.#last = from + seeds - 1;
-    this.#done = mergeRanges(done);
-    const within = this.#done.map(([first, last]) => Math.min(last, this.#last) - Math.max(first, from) + 1);
-    this.#remaining = seeds - within.reduce((sum, count) => sum + Math.max(0, count), 0);
+    this.#nextSeed = from;
+    this.#lastSeed = from + seeds - 1;
+    this.#doneRanges = mergeRanges(done);
+    const overlaps = this.#doneRanges.map(([first, last]) => Math.min(last, this.#lastSeed) - Math.max(first, from) + 1);
+    this.#remaining = seeds - overlaps.reduce((sum, count) => sum + Math.max(0, count), 0);
   }
 
   /** The number of seeds that are neither done nor running. */
@@ -23,35 +23,35 @@ export class SeedLedger {
     return this.#remaining;
   }
 
-  /** Sorted ranges without overlap. */
+  /** The finished seeds, as sorted ranges without overlap. */
   get done(): readonly SeedRange[] {
-    return this.#done;
+    return this.#doneRanges;
   }
 
   /** Claims the next range, of at most `max` seeds. Returns null if there are no more. */
   claim(max: number): { readonly from: number; readonly seeds: number } | null {
-    const enclosing = this.#done.find(([first, last]) => first <= this.#next && this.#next <= last);
-    if (enclosing !== undefined) this.#next = enclosing[1] + 1;
-    const from = this.#next;
-    const nextDone = this.#done.find(([first]) => first > from)?.[0] ?? Number.POSITIVE_INFINITY;
-    const seeds = Math.min(Math.max(1, max), this.#last - from + 1, nextDone - from);
+    const enclosing = this.#doneRanges.find(([first, last]) => first <= this.#nextSeed && this.#nextSeed <= last);
+    if (enclosing !== undefined) this.#nextSeed = enclosing[1] + 1;
+    const from = this.#nextSeed;
+    const nextDone = this.#doneRanges.find(([first]) => first > from)?.[0] ?? Number.POSITIVE_INFINITY;
+    const seeds = Math.min(Math.max(1, max), this.#lastSeed - from + 1, nextDone - from);
     if (seeds <= 0) return null;
-    this.#next = from + seeds;
+    this.#nextSeed = from + seeds;
     this.#remaining -= seeds;
     return { from, seeds };
   }
 
   finish(from: number, seeds: number): void {
-    if (seeds > 0) this.#done = mergeRanges([...this.#done, [from, from + seeds - 1]]);
+    if (seeds > 0) this.#doneRanges = mergeRanges([...this.#doneRanges, [from, from + seeds - 1]]);
   }
 }
 
 function mergeRanges(ranges: readonly SeedRange[]): SeedRange[] {
   const result: SeedRange[] = [];
   for (const [first, last] of [...ranges].sort((a, b) => a[0] - b[0])) {
-    const before = result.at(-1);
-    if (before !== undefined && first <= before[1] + 1)
-      result[result.length - 1] = [before[0], Math.max(before[1], last)];
+    const previous = result.at(-1);
+    if (previous !== undefined && first <= previous[1] + 1)
+      result[result.length - 1] = [previous[0], Math.max(previous[1], last)];
     else result.push([first, last]);
   }
   return result;

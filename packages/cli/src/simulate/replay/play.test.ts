@@ -4,12 +4,12 @@ import type { AnyScenario } from '../scenarios.ts';
 import { replayTrace } from './play.ts';
 
 const raft = generalRaft() as unknown as AnyScenario;
-const recorded = raft.record(4);
-const trace = parseTrace(formatTrace(recorded.trace as Trace));
+const recordedRun = raft.record(4);
+const trace = parseTrace(formatTrace(recordedRun.trace as Trace));
 const ignore = (): void => {};
 
 test('a trace has a hash for every thousand events', () => {
-  expect(trace.hashes.length).toBe(Math.floor(recorded.events / HASH_EVERY));
+  expect(trace.hashes.length).toBe(Math.floor(recordedRun.events / HASH_EVERY));
   expect(trace.hashes.length).toBeGreaterThan(2);
 });
 
@@ -37,9 +37,9 @@ test('rejects a trace of another scenario, or with more members', async () => {
   await expect(replayTrace(raft, { ...trace, scenario: 'paxos' }, false, ignore)).rejects.toThrow(
     'belongs to scenario "paxos"',
   );
-  const fixed = { ...raft.spec.options, replicas: (seed: number) => generalRaftReplicas(seed) };
-  const three = generalRaft();
-  const scenario = new (three.constructor as new (spec: unknown) => AnyScenario)({ ...raft.spec, options: fixed });
+  const threeMemberOptions = { ...raft.spec.options, replicas: (seed: number) => generalRaftReplicas(seed) };
+  const template = generalRaft();
+  const scenario = new (template.constructor as new (spec: unknown) => AnyScenario)({ ...raft.spec, options: threeMemberOptions });
   await expect(replayTrace(scenario, { ...trace, members: 9 }, false, ignore)).rejects.toThrow(
     'the trace has 9 members',
   );

@@ -27,14 +27,14 @@ export async function replayTrace(
     const advice = `use --scenario with the file that recorded it, or set \`name: '${trace.scenario}'\` in that file`;
     throw new PolderError('TraceDoesNotFit', `${message}; ${advice}`);
   }
-  const exact = await replay(scenario, trace);
-  const report = exact.violation === null ? await replay(scenario, trace, { variations: VARIATIONS }) : exact;
-  const varied = report.violation !== null && exact.violation === null;
-  const played = varied ? (report.trace ?? trace) : trace;
-  const shrunk = shouldShrink && report.violation !== null ? await investigate(scenario, played, { onProgress }) : null;
+  const exactReport = await replay(scenario, trace);
+  const report = exactReport.violation === null ? await replay(scenario, trace, { variations: VARIATIONS }) : exactReport;
+  const varied = report.violation !== null && exactReport.violation === null;
+  const effectiveTrace = varied ? (report.trace ?? trace) : trace;
+  const shrunk = shouldShrink && report.violation !== null ? await investigate(scenario, effectiveTrace, { onProgress }) : null;
   const story =
-    shrunk?.story ?? (report.violation === null ? [] : (await tellRun(scenario, played.seed, played)).story);
-  return { report, varied, story, divergence: await findDivergence(scenario, trace, exact), shrunk };
+    shrunk?.story ?? (report.violation === null ? [] : (await tellRun(scenario, effectiveTrace.seed, effectiveTrace)).story);
+  return { report, varied, story, divergence: await findDivergence(scenario, trace, exactReport), shrunk };
 }
 
 /**
@@ -42,12 +42,12 @@ export async function replayTrace(
  * `HASH_EVERY` events, so the result is a range.
  */
 async function findDivergence(scenario: AnyScenario, trace: Trace, report: RunReport): Promise<Divergence | null> {
-  const common = Math.min(trace.hashes.length, report.hashes.length);
-  let matching = 0;
-  while (matching < common && trace.hashes[matching] === report.hashes[matching]) matching++;
+  const commonLength = Math.min(trace.hashes.length, report.hashes.length);
+  let matchingCount = 0;
+  while (matchingCount < commonLength && trace.hashes[matchingCount] === report.hashes[matchingCount]) matchingCount++;
   // A run that matches and then continues past the recorded end has not diverged; it only lacks the violation.
-  if (matching === common && trace.hashes.length <= report.hashes.length) return null;
-  const afterEvent = matching * HASH_EVERY;
+  if (matchingCount === commonLength && trace.hashes.length <= report.hashes.length) return null;
+  const afterEvent = matchingCount * HASH_EVERY;
   const beforeEvent = afterEvent + HASH_EVERY;
   const [afterUs, beforeUs] = await findEventTimes(scenario, trace, [afterEvent, beforeEvent]);
   return { afterEvent, beforeEvent, afterUs: afterUs ?? null, beforeUs: beforeUs ?? null };

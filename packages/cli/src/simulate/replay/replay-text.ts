@@ -1,15 +1,15 @@
 /** Formats the result of a replay, as text and as JSON. */
 import type { Trace } from '@polder/core/simulation';
-import { formatSeconds, grouped, plural } from '../duration.ts';
-import { drawRun, frameLines } from '../picture.ts';
+import { formatSeconds, formatCount, pluralize } from '../duration.ts';
+import { drawRun, formatFrames } from '../picture.ts';
 import type { Divergence, ReplayOutcome } from '../threads/jobs.ts';
 
-const MAX_UNPLAYED = 5;
+const MAX_UNPLAYED_STEPS_SHOWN = 5;
 
 export interface ReplayResult extends ReplayOutcome {
   readonly path: string;
   readonly trace: Trace;
-  /** The file of the smaller trace, if any. */
+  /** The path to which the shrunk trace was written, if any. */
   readonly out: string | null;
 }
 
@@ -19,7 +19,7 @@ export function classifyOutcome({ trace, report }: Pick<ReplayResult, 'trace' | 
   return report.violation.rule === trace.violation?.rule ? 'same' : 'other';
 }
 
-export function replayJson(result: ReplayResult): string {
+export function formatReplayJson(result: ReplayResult): string {
   const { path, trace, report, varied, story, divergence, shrunk, out } = result;
   return JSON.stringify({
     trace: path,
@@ -38,21 +38,21 @@ export function replayJson(result: ReplayResult): string {
   });
 }
 
-export function replayText(result: ReplayResult): string {
+export function formatReplay(result: ReplayResult): string {
   const { trace, report, divergence, shrunk, out } = result;
-  const shown = shrunk ?? { trace: result.varied ? (report.trace ?? trace) : trace, report };
+  const displayedRun = shrunk ?? { trace: result.varied ? (report.trace ?? trace) : trace, report };
   return [
-    verdict(result),
+    formatVerdict(result),
     ...(report.violation === null ? formatUnplayed(report.unplayed) : [`  ${report.violation.sentence}`]),
     ...(divergence === null ? formatMatch(result) : [formatDivergence(divergence)]),
     '',
-    drawRun({ ...shown.report, story: result.story }),
-    ...frameLines(shown.trace.frames, result.story).map((line) => `  ${line}`),
-    ...(shrunk === null ? [] : ['', shrunkText(shrunk, out)]),
+    drawRun({ ...displayedRun.report, story: result.story }),
+    ...formatFrames(displayedRun.trace.frames, result.story).map((line) => `  ${line}`),
+    ...(shrunk === null ? [] : ['', formatShrinkResult(shrunk, out)]),
   ].join('\n');
 }
 
-function verdict(result: ReplayResult): string {
+function formatVerdict(result: ReplayResult): string {
   const { trace, report, path } = result;
   const recorded = trace.violation?.rule;
   switch (classifyOutcome(result)) {
@@ -69,10 +69,10 @@ function verdict(result: ReplayResult): string {
 /** Lists the steps of the trace that did not occur in the run. */
 function formatUnplayed(unplayed: readonly string[]): string[] {
   if (unplayed.length === 0) return [];
-  const more = unplayed.length - MAX_UNPLAYED;
+  const omittedCount = unplayed.length - MAX_UNPLAYED_STEPS_SHOWN;
   return [
-    ...unplayed.slice(0, MAX_UNPLAYED).map((sentence) => `  ${sentence}`),
-    ...(more > 0 ? [`  and ${more} more`] : []),
+    ...unplayed.slice(0, MAX_UNPLAYED_STEPS_SHOWN).map((sentence) => `  ${sentence}`),
+    ...(omittedCount > 0 ? [`  and ${omittedCount} more`] : []),
     'So this does not show whether the bug is fixed. If you renamed something, rename it in the trace, too. If the fix',
     'prevents it, delete its line from the trace. Otherwise search again with `polder hunt`.',
   ];
@@ -80,17 +80,17 @@ function formatUnplayed(unplayed: readonly string[]): string[] {
 
 function formatMatch({ trace, report }: ReplayResult): string[] {
   if (trace.hashes.length === 0) {
-    const complete = report.violation === null && report.unplayed.length === 0;
-    return complete ? ['Every message, fault and operation of the trace happened.'] : [];
+    const isComplete = report.violation === null && report.unplayed.length === 0;
+    return isComplete ? ['Every message, fault and operation of the trace happened.'] : [];
   }
   return [
-    `All hashes of the trace match: up to ${plural(trace.hashes.length * 1_000, 'event')} the run is the one recorded.`,
+    `All hashes of the trace match: up to ${pluralize(trace.hashes.length * 1_000, 'event')} the run is the one recorded.`,
   ];
 }
 
 function formatDivergence({ afterEvent, beforeEvent, afterUs, beforeUs }: Divergence): string {
-  const from = afterEvent === 0 ? 'from its beginning' : `after event ${grouped(afterEvent)} (${formatTime(afterUs)})`;
-  const to = beforeUs === null ? 'before it ends' : `by event ${grouped(beforeEvent)} (${formatTime(beforeUs)})`;
+  const from = afterEvent === 0 ? 'from its beginning' : `after event ${formatCount(afterEvent)} (${formatTime(afterUs)})`;
+  const to = beforeUs === null ? 'before it ends' : `by event ${formatCount(beforeEvent)} (${formatTime(beforeUs)})`;
   const caution = 'A run without a violation does not show that the bug is fixed.';
   return `The run differs from the recorded one ${from}, ${to}. ${caution}`;
 }
@@ -99,11 +99,11 @@ function formatTime(us: number | null): string {
   return us === null ? 'never reached now' : `at ${formatSeconds(us)}`;
 }
 
-function shrunkText({ size, runs }: NonNullable<ReplayOutcome['shrunk']>, out: string | null): string {
-  const how = {
+function formatShrinkResult({ size, runs }: NonNullable<ReplayOutcome['shrunk']>, out: string | null): string {
+  const sizeLabels = {
     minimal: 'minimal',
     smaller: 'shrunk, but not yet minimal',
     whole: 'not shrunk',
   };
-  return `Written to ${out}: ${how[size]}, after ${plural(runs, 'run')}. Its run is shown above.`;
+  return `Written to ${out}: ${sizeLabels[size]}, after ${pluralize(runs, 'run')}. Its run is shown above.`;
 }

@@ -8,7 +8,7 @@ import { ProgressLine } from '../progress-line.ts';
 import { BUILT_INS, type ScenarioFlags, type ScenarioSource, sourceOf } from '../scenarios.ts';
 import type { ReplayOutcome } from '../threads/jobs.ts';
 import { Interrupted, withThreads } from '../threads/worker-thread.ts';
-import { type ReplayResult, replayJson, replayText } from './replay-text.ts';
+import { type ReplayResult, formatReplayJson, formatReplay } from './replay-text.ts';
 
 export interface ReplayFlags extends Omit<ScenarioFlags, 'protocol'> {
   readonly shrink?: boolean;
@@ -34,16 +34,16 @@ export async function replay(
   }
   const trace = readTrace(path);
   const source = findScenarioSource(trace, flags);
-  const replayed = await play(path, trace, source, flags, terminal, signal);
-  const out = replayed.shrunk === null ? null : (flags.out ?? shrunkTracePath(path));
-  if (replayed.shrunk !== null && out !== null) writeTrace(out, replayed.shrunk.trace);
-  const result: ReplayResult = { path, trace, ...replayed, out };
-  terminal.data(flags.json === true ? replayJson(result) : replayText(result));
-  if (replayed.report.violation !== null) return ExitCode.failure;
-  return replayed.report.unplayed.length === 0 ? ExitCode.ok : ExitCode.unknown;
+  const outcome = await runReplay(path, trace, source, flags, terminal, signal);
+  const outputPath = outcome.shrunk === null ? null : (flags.out ?? shrunkTracePath(path));
+  if (outcome.shrunk !== null && outputPath !== null) writeTrace(outputPath, outcome.shrunk.trace);
+  const result: ReplayResult = { path, trace, ...outcome, out: outputPath };
+  terminal.data(flags.json === true ? formatReplayJson(result) : formatReplay(result));
+  if (outcome.report.violation !== null) return ExitCode.failure;
+  return outcome.report.unplayed.length === 0 ? ExitCode.ok : ExitCode.unknown;
 }
 
-async function play(
+async function runReplay(
   path: string,
   trace: Trace,
   source: ScenarioSource,
@@ -52,7 +52,7 @@ async function play(
   signal: AbortSignal,
 ): Promise<ReplayOutcome> {
   let progress = '';
-  let saved = '';
+  let savedTraceNote = '';
   const line = new ProgressLine(terminal, () => progress);
   try {
     return await withThreads(1, signal, ([thread]) =>
@@ -60,16 +60,16 @@ async function play(
         { type: 'replay', source, trace, shrink: flags.shrink ?? false },
         (update) => {
           progress = formatShrinkProgress(update);
-          const out = flags.out ?? shrunkTracePath(path);
-          writeTrace(out, update.best);
-          saved = ` The smallest trace so far that violates "${update.best.violation?.rule}" is ${out}.`;
+          const outputPath = flags.out ?? shrunkTracePath(path);
+          writeTrace(outputPath, update.best);
+          savedTraceNote = ` The smallest trace so far that violates "${update.best.violation?.rule}" is ${outputPath}.`;
         },
       ),
     );
   } catch (error) {
-    const what = error instanceof Interrupted ? 'Interrupted.' : `Cannot run ${path}: ${messageOf(error)}`;
-    const savedNote = error instanceof Interrupted && saved === '' ? ` ${path} is unchanged.` : saved;
-    throw new CommandError(ExitCode.unknown, what + savedNote, { cause: error });
+    const reason = error instanceof Interrupted ? 'Interrupted.' : `Cannot run ${path}: ${messageOf(error)}`;
+    const savedNote = error instanceof Interrupted && savedTraceNote === '' ? ` ${path} is unchanged.` : savedTraceNote;
+    throw new CommandError(ExitCode.unknown, reason + savedNote, { cause: error });
   } finally {
     line.end();
   }
@@ -86,7 +86,7 @@ function readTrace(path: string): Trace {
 /** Returns the scenario that the flags choose, or else the built-in one that the trace names. */
 function findScenarioSource({ scenario }: Trace, flags: ReplayFlags): ScenarioSource {
   if (flags.scenario !== undefined || flags.export !== undefined) return sourceOf(flags);
-  const name = BUILT_INS.find((known) => known === scenario);
+  const name = BUILT_INS.find((builtIn) => builtIn === scenario);
   if (name !== undefined) return { type: 'builtIn', name };
   throw new CommandError(
     ExitCode.unknown,

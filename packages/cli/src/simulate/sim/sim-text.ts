@@ -1,6 +1,6 @@
 /** Formats the events of `polder sim` as text. */
 import { formatTable } from '../../terminal.ts';
-import { formatSeconds, grouped, plural } from '../duration.ts';
+import { formatSeconds, formatCount, pluralize } from '../duration.ts';
 import { faultSymbol } from '../fault-spans.ts';
 import type { SimEvent, SimReport } from './events.ts';
 
@@ -8,7 +8,7 @@ export function formatEvent(event: SimEvent): string {
   switch (event.type) {
     case 'begin': {
       const { seed, members, forUs } = event;
-      return `seed ${seed}: ${plural(members, 'member')}; faults occur for ${forUs / 1_000_000} simulated seconds`;
+      return `seed ${seed}: ${pluralize(members, 'member')}; faults occur for ${forUs / 1_000_000} simulated seconds`;
     }
     case 'fault':
       return formatLine(event.atUs, `${faultSymbol(event.fault)} ${event.words}`);
@@ -49,7 +49,7 @@ function formatEnd(report: SimReport): string {
     report;
   const formatCounts = (countsByName: Readonly<Record<string, number | undefined>>): string =>
     Object.entries(countsByName)
-      .map(([name, count]) => `${name} ${grouped(count ?? 0)}`)
+      .map(([name, count]) => `${name} ${formatCount(count ?? 0)}`)
       .join(', ');
   const verdict =
     violation !== null
@@ -58,13 +58,13 @@ function formatEnd(report: SimReport): string {
         ? `no violation found, but the check is incomplete: ${unknown}`
         : 'no violation: the members agree, and the history is linearizable';
   return [
-    `exercised, in ${grouped(events)} events and ${formatSeconds(simulatedUs)}:`,
+    `exercised, in ${formatCount(events)} events and ${formatSeconds(simulatedUs)}:`,
     `  nemeses     ${sources.join(', ')}`,
     `  faults      ${formatCounts(faults)}`,
-    `  operations  ${grouped(operations.ok)} ok, ${grouped(operations.fail)} failed, ${grouped(operations.info)} unknown`,
+    `  operations  ${formatCount(operations.ok)} ok, ${formatCount(operations.fail)} failed, ${formatCount(operations.info)} unknown`,
     `  frames      ${formatCounts(frames)}`,
     `  reached     ${formatCounts(counts)}`,
-    `  stopped     ${plural(stopped, 'member')} halted before the end`,
+    `  stopped     ${pluralize(stopped, 'member')} halted before the end`,
     `  seen        ${seen.length === 0 ? 'none of the expected events' : seen.join('; ')}`,
     verdict,
   ].join('\n');

@@ -4,7 +4,7 @@
 import { assert, defined } from '@polder/core';
 import type { Bug } from '@polder/core/simulation';
 import { formatTable } from '../../terminal.ts';
-import { storyText, violationHeading } from '../hunt/hunt-text.ts';
+import { formatShrunkRun, formatViolationHeading } from '../hunt/hunt-text.ts';
 import { drawRun } from '../picture.ts';
 import type { DetectionResult, BugExplanation } from '../threads/jobs.ts';
 
@@ -93,12 +93,12 @@ export function formatZooTable(tallies: readonly Tally[]): string {
 /** Explains the run that caught a bug, in the format of `polder hunt`. */
 export function formatZooStory({ violation, seed }: Tally, explanation: BugExplanation): string {
   assert(violation !== null && seed !== null, 'only a caught bug has a story');
-  if (explanation.type === 'search') return storyText(explanation, explanation.trace.violation ?? violation, seed);
+  if (explanation.type === 'search') return formatShrunkRun(explanation, explanation.trace.violation ?? violation, seed);
   const { story } = explanation;
   const members = story.reduce((max, { member, event }) => Math.max(max, member, 'to' in event ? event.to : 0), 1);
   const run = { story, members, maxMoments: MAX_SCHEDULE_MOMENTS, violation, history: [], faultTimes: [] };
   const note = '  a hand-written schedule, which is not shrunk; routine messages are left out';
-  return [violationHeading(violation, seed), note, '', drawRun(run)].join('\n');
+  return [formatViolationHeading(violation, seed), note, '', drawRun(run)].join('\n');
 }
 
 function formatDetails({ bug, violation }: Tally): string[] {

@@ -3,7 +3,7 @@ import { availableParallelism } from 'node:os';
 import { BUGS } from '@polder/core/simulation';
 import { CommandError, ExitCode } from '../../exit-code.ts';
 import type { Terminal } from '../../terminal.ts';
-import { plural } from '../duration.ts';
+import { pluralize } from '../duration.ts';
 import { formatShrinkProgress } from '../hunt/findings.ts';
 import { ProgressLine } from '../progress-line.ts';
 import type { BugExplanation } from '../threads/jobs.ts';
@@ -86,7 +86,7 @@ async function runTrials(
   const pendingTasks = [...tasks];
   let completedCount = 0;
   const line = new ProgressLine(terminal, () => {
-    return [`${completedCount} of ${plural(tasks.length, 'trial')}`, ...statusByThread.values()].join('  ');
+    return [`${completedCount} of ${pluralize(tasks.length, 'trial')}`, ...statusByThread.values()].join('  ');
   });
   const runOnThread = async (thread: WorkerThread): Promise<void> => {
     for (let task = pendingTasks.shift(); task !== undefined; task = pendingTasks.shift()) {
