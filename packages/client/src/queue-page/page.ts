@@ -17,7 +17,7 @@ import {
   type FoundJob,
   type Jobs,
   LISTS,
-  queueView,
+  renderQueue,
   type Route,
   renderError,
   renderOverview,
@@ -124,7 +124,7 @@ async function handleView(catalogue: Catalogue, query: URLSearchParams, mayChang
   const hasList = !query.has('again') || (route.list === 'running' && route.job === '');
   const [counts, jobs] = await Promise.all([queue.counts(), hasList ? loadJobs(queue, route) : null]);
   const outcome = { name: query.get('outcome') ?? '', count: Number(query.get('count')) };
-  const main = queueView({ route, counts, jobs, mayChange, outcome });
+  const main = renderQueue({ route, counts, jobs, mayChange, outcome });
   return { status: 200, title: `${route.queue} · Queues`, main };
 }
 

@@ -7,7 +7,7 @@ import { type Html, html } from './document.ts';
 export const LISTS = ['waiting', 'running', 'failed'] as const;
 type List = (typeof LISTS)[number];
 export type Button = 'retry' | 'discard' | 'cancel' | 'retry-all' | 'discard-all' | 'expire' | 'pause' | 'resume';
-type JobOf<Name extends List> = Awaited<ReturnType<Queue<unknown>[Name]>>[number];
+type ListedJob<Name extends List> = Awaited<ReturnType<Queue<unknown>[Name]>>[number];
 export type FoundJob = NonNullable<Awaited<ReturnType<Queue<unknown>['get']>>> & {
   readonly details?: string | undefined;
 };
@@ -24,9 +24,9 @@ export interface Route {
 
 export type Jobs =
   | { readonly list: 'found'; readonly job: FoundJob | null }
-  | { readonly list: 'waiting'; readonly jobs: readonly JobOf<'waiting'>[] }
-  | { readonly list: 'running'; readonly jobs: readonly JobOf<'running'>[] }
-  | { readonly list: 'failed'; readonly jobs: readonly JobOf<'failed'>[]; readonly nextId: string | null };
+  | { readonly list: 'waiting'; readonly jobs: readonly ListedJob<'waiting'>[] }
+  | { readonly list: 'running'; readonly jobs: readonly ListedJob<'running'>[] }
+  | { readonly list: 'failed'; readonly jobs: readonly ListedJob<'failed'>[]; readonly nextId: string | null };
 
 interface QueueState {
   readonly route: Route;
@@ -61,9 +61,9 @@ const MAX_LINE = 200;
 
 export function buildUrl(
   { queue, list, from, job }: Pick<Route, 'queue' | 'list'> & Partial<Route>,
-  more: Readonly<Record<string, string>> = {},
+  extra: Readonly<Record<string, string>> = {},
 ): string {
-  return `?${new URLSearchParams({ queue, list, ...(from ? { from } : {}), ...(job ? { job } : {}), ...more })}`;
+  return `?${new URLSearchParams({ queue, list, ...(from ? { from } : {}), ...(job ? { job } : {}), ...extra })}`;
 }
 
 export function renderError(text: string): Html {
@@ -77,13 +77,13 @@ export function renderOverview(queues: readonly CountedQueue[]): Html {
   const table = html`<p class="lead">${pluralize(sum('waiting'), 'job')} waiting, ${formatNumber(sum('running'))} running, ${formatNumber(sum('failed'))} failed.</p>
 <table>
 <thead><tr>${['Queue', ...Object.values(LABELS), 'Longest wait', 'Workers'].map((label) => html`<th scope="col">${label}</th>`)}</tr></thead>
-<tbody>${queues.map(queueRow)}</tbody>
+<tbody>${queues.map(renderQueueRow)}</tbody>
 </table>`;
   const empty = html`<p class="lead">This store has no queue. One appears with its first job or worker, if the program uses the same prefix as this page.</p>`;
   return html`<h1>Queues</h1><div id="queues" data-live>${queues.length === 0 ? empty : table}</div>`;
 }
 
-function queueRow(queue: CountedQueue): Html {
+function renderQueueRow(queue: CountedQueue): Html {
   const { name, isPaused, readyForMs, workers } = queue;
   const address = (list: List): string => buildUrl({ queue: name, list });
   const warning = isPaused ? 'paused' : workers === 0 && readyForMs !== null && 'no worker';
@@ -104,11 +104,11 @@ function countClass(list: List, counts: QueueCounts): string {
 
 // ── one queue ─────────────────────────────────────────────────────────────────────────────────────────────────
 
-export function queueView(state: QueueState): Html {
+export function renderQueue(state: QueueState): Html {
   const { route, counts, jobs, mayChange, outcome } = state;
   const tab = (list: List): Html =>
     html`<a href="${buildUrl({ queue: route.queue, list })}" ${list === route.list && route.job === '' && html`aria-current="page"`}><b class="${countClass(list, counts)}">${formatNumber(counts[list])}</b> ${LABELS[list]}</a>`;
-  const pause = counts.isPaused ? button(route, 'resume', 'Resume') : button(route, 'pause', 'Pause');
+  const pause = counts.isPaused ? renderButton(route, 'resume', 'Resume') : renderButton(route, 'pause', 'Pause');
   const note = OUTCOMES.get(outcome.name)?.(pluralize(outcome.count, 'failed job'));
   const hasBulkButtons = mayChange && jobs?.list === 'failed' && counts.failed > 0;
   return html`<a href="?">All queues</a>
@@ -118,7 +118,7 @@ export function queueView(state: QueueState): Html {
 <nav class="lists" aria-label="Jobs">${LISTS.map(tab)}</nav>
 </div>
 ${note !== undefined && html`<p class="note ${outcome.name.startsWith('no-') && 'ask'}" role="status">${note}</p>`}
-<div class="tools">${searchForm(route)}${hasBulkButtons && bulkButtons(route)}</div>
+<div class="tools">${renderSearchForm(route)}${hasBulkButtons && renderBulkButtons(route)}</div>
 ${jobs !== null && renderList(jobs, state)}`;
 }
 
@@ -130,34 +130,34 @@ function renderHealth({ isPaused, workers, readyForMs }: QueueCounts): Html {
   return html`${pluralize(workers, 'worker')} ${workers === 1 ? 'runs' : 'run'}. ${wait}`;
 }
 
-function renderList(shown: Jobs, { route, counts, mayChange }: QueueState): Html {
-  if (shown.list === 'found') {
-    if (shown.job !== null) return html`<ol>${foundJob(shown.job, mayChange ? route : null)}</ol>`;
+function renderList(jobs: Jobs, { route, counts, mayChange }: QueueState): Html {
+  if (jobs.list === 'found') {
+    if (jobs.job !== null) return html`<ol>${renderFoundJob(jobs.job, mayChange ? route : null)}</ol>`;
     return html`<p class="end quiet">No waiting, running or failed job has this id. Completed jobs are not stored.</p>`;
   }
   const renderItems = (items: readonly Html[], emptyText: string): Html =>
     items.length === 0 ? html`<p class="end quiet">${emptyText}</p>` : html`<ol>${items}</ol>`;
-  const hasMore = shown.jobs.length > 0 && counts[shown.list] > shown.jobs.length;
+  const hasMore = jobs.jobs.length > 0 && counts[jobs.list] > jobs.jobs.length;
   const truncationNote =
     hasMore &&
-    html`<p class="end quiet">These are the first ${shown.jobs.length} of ${formatNumber(counts[shown.list])}.</p>`;
-  switch (shown.list) {
+    html`<p class="end quiet">These are the first ${jobs.jobs.length} of ${formatNumber(counts[jobs.list])}.</p>`;
+  switch (jobs.list) {
     case 'waiting': {
-      const items = shown.jobs.map((job) => waitingJob(job, mayChange ? route : null));
+      const items = jobs.jobs.map((job) => renderWaitingJob(job, mayChange ? route : null));
       return html`${renderItems(items, 'No job waits.')}${truncationNote}`;
     }
     case 'running':
-      return html`<div id="running" data-live>${renderItems(shown.jobs.map(runningJob), 'No job runs.')}${truncationNote}</div>`;
+      return html`<div id="running" data-live>${renderItems(jobs.jobs.map(renderRunningJob), 'No job runs.')}${truncationNote}</div>`;
     case 'failed': {
-      const items = shown.jobs.map((job) => failedJob(job, mayChange ? route : null));
-      const isPaginated = route.from !== '' || shown.nextId !== null;
+      const items = jobs.jobs.map((job) => renderFailedJob(job, mayChange ? route : null));
+      const isPaginated = route.from !== '' || jobs.nextId !== null;
       const emptyText = route.from === '' ? 'No job has failed for good.' : 'No failed job has this id or a later one.';
-      return html`${renderItems(items, emptyText)}${isPaginated && pagination(route, shown.nextId)}`;
+      return html`${renderItems(items, emptyText)}${isPaginated && renderPagination(route, jobs.nextId)}`;
     }
   }
 }
 
-function searchForm({ queue, list, job }: Route): Html {
+function renderSearchForm({ queue, list, job }: Route): Html {
   return html`<form class="find" role="search">
 <input type="hidden" name="queue" value="${queue}"><input type="hidden" name="list" value="${list}">
 <label for="job" class="quiet">Job id</label><input id="job" name="job" value="${job}"><button>Find</button>
@@ -165,19 +165,19 @@ function searchForm({ queue, list, job }: Route): Html {
 }
 
 /** The confirmations give no count, because more jobs may fail before the user confirms. */
-function bulkButtons({ queue, list }: Route): Html {
+function renderBulkButtons({ queue, list }: Route): Html {
   const route = { queue, list, from: '', job: '' };
-  const retry = button(route, 'retry-all', 'Retry all failed jobs');
-  const expire = Object.entries(AGES).map(([age, label]) => button(route, 'expire', `Older than ${label}`, { age }));
-  const discard = button(route, 'discard-all', 'Discard all failed jobs');
+  const retry = renderButton(route, 'retry-all', 'Retry all failed jobs');
+  const expire = Object.entries(AGES).map(([age, label]) => renderButton(route, 'expire', `Older than ${label}`, { age }));
+  const discard = renderButton(route, 'discard-all', 'Discard all failed jobs');
   return html`<div class="buttons">
-${confirmation('Retry all', 'Every failed job of this queue runs again, also those on other pages.', retry)}
-${confirmation('Expire', 'Jobs that failed longer ago than you choose are removed for good.', html`${expire}`)}
-${confirmation('Discard all', 'Every failed job of this queue is removed for good, also those on other pages.', discard)}
+${renderConfirmation('Retry all', 'Every failed job of this queue runs again, also those on other pages.', retry)}
+${renderConfirmation('Expire', 'Jobs that failed longer ago than you choose are removed for good.', html`${expire}`)}
+${renderConfirmation('Discard all', 'Every failed job of this queue is removed for good, also those on other pages.', discard)}
 </div>`;
 }
 
-function pagination(route: Route, nextId: string | null): Html {
+function renderPagination(route: Route, nextId: string | null): Html {
   return html`<nav class="row end" aria-label="Pages">
 <span>${route.from !== '' && html`<a href="${buildUrl({ ...route, from: '' })}">First page</a>`}</span>
 ${nextId !== null && html`<a href="${buildUrl({ ...route, from: nextId })}">Next page</a>`}
@@ -187,52 +187,52 @@ ${nextId !== null && html`<a href="${buildUrl({ ...route, from: nextId })}">Next
 // ── jobs ──────────────────────────────────────────────────────────────────────────────────────────────────────
 
 /** Here and below, a null `route` omits the buttons. */
-function foundJob(job: FoundJob, route: Route | null): Html {
+function renderFoundJob(job: FoundJob, route: Route | null): Html {
   switch (job.state) {
     case 'waiting':
     case 'delayed':
-      return waitingJob({ ...job, dueMs: job.dueMs ?? Date.now() }, route);
+      return renderWaitingJob({ ...job, dueMs: job.dueMs ?? Date.now() }, route);
     case 'running':
-      return runningJob(job);
+      return renderRunningJob(job);
     case 'failed':
-      return failedJob(
+      return renderFailedJob(
         { ...job, error: job.error ?? '', details: job.details, attempts: job.attempt || undefined },
         route,
       );
   }
 }
 
-function waitingJob(job: JobOf<'waiting'>, route: Route | null): Html {
+function renderWaitingJob(job: ListedJob<'waiting'>, route: Route | null): Html {
   const facts = [
     renderTime(job.dueMs, (elapsed) => (job.dueMs > Date.now() ? `due in ${elapsed}` : `has waited ${elapsed}`)),
     job.attempt > 0 && `${pluralize(job.attempt, 'attempt')} so far`,
     job.priority !== undefined && `${job.priority} priority`,
   ];
-  const cancel = route && button(route, 'cancel', 'Cancel this job', { id: job.id });
-  const buttons = cancel && confirmation('Cancel', 'The job is removed, and never runs.', cancel);
-  return renderJob(job, facts, job.error !== undefined && jobError(job.error), buttons);
+  const cancel = route && renderButton(route, 'cancel', 'Cancel this job', { id: job.id });
+  const buttons = cancel && renderConfirmation('Cancel', 'The job is removed, and never runs.', cancel);
+  return renderJob(job, facts, job.error !== undefined && renderJobError(job.error), buttons);
 }
 
-function runningJob(job: JobOf<'running'>): Html {
+function renderRunningJob(job: ListedJob<'running'>): Html {
   const facts = [renderPastTime(job.startedMs, (elapsed) => `running for ${elapsed}`) || 'running', `attempt ${job.attempt}`];
-  return renderJob(job, facts, job.progress !== undefined && jobProgress(job.progress), null);
+  return renderJob(job, facts, job.progress !== undefined && renderJobProgress(job.progress), null);
 }
 
-function failedJob(job: JobOf<'failed'>, route: Route | null): Html {
+function renderFailedJob(job: ListedJob<'failed'>, route: Route | null): Html {
   const facts = [
     renderPastTime(job.failedMs, (elapsed, date) => `failed ${elapsed} ago, at ${date}`) || 'failed',
     job.attempts !== undefined && pluralize(job.attempts, 'attempt'),
   ];
   const { id } = job;
-  const discard = route && button(route, 'discard', 'Discard this job', { id });
+  const discard = route && renderButton(route, 'discard', 'Discard this job', { id });
   const buttons =
     discard &&
-    html`${button(route, 'retry', 'Retry', { id })}${confirmation('Discard', 'The job and its error are removed for good.', discard)}`;
-  return renderJob(job, facts, jobError(job.error, job.details), buttons);
+    html`${renderButton(route, 'retry', 'Retry', { id })}${renderConfirmation('Discard', 'The job and its error are removed for good.', discard)}`;
+  return renderJob(job, facts, renderJobError(job.error, job.details), buttons);
 }
 
 function renderJob(
-  { id, key, value }: Pick<JobOf<List>, 'id' | 'key' | 'value'>,
+  { id, key, value }: Pick<ListedJob<List>, 'id' | 'key' | 'value'>,
   stateFacts: readonly (Html | string | false)[],
   state: Html | false,
   buttons: Html | null,
@@ -242,7 +242,7 @@ function renderJob(
   return html`<li><div class="row">
 <div>
 <h2><bdi>${id}</bdi></h2>
-<p class="quiet small">${facts.map((fact, at) => html`${at > 0 && ' · '}${fact}`)}</p>
+<p class="quiet small">${facts.map((fact, index) => html`${index > 0 && ' · '}${fact}`)}</p>
 ${state}
 <details class="more"><summary class="line">Value <code class="once">${toPreview(JSON.stringify(value) ?? '')}</code></summary><pre>${text}</pre></details>
 </div>
@@ -250,7 +250,7 @@ ${buttons !== null && html`<div class="buttons">${buttons}</div>`}
 </div></li>`;
 }
 
-function jobError(error: string, details?: string): Html {
+function renderJobError(error: string, details?: string): Html {
   // A stack trace normally starts with the message. If it does not, show both.
   const text = details?.includes(error) ? details : [error, details].join('\n\n').trimEnd();
   return html`<details class="more"><summary class="line"><span class="bad">Error<span class="once">: ${toPreview(error)}</span></span></summary><pre>${text}</pre></details>`;
@@ -259,27 +259,27 @@ function jobError(error: string, details?: string): Html {
 /**
  * Progress of the form `{ done, total }` gets a progress bar. A bare number gets none, because 1 could mean 100% or 1%.
  */
-function jobProgress(progress: unknown): Html {
-  const { done, total, ...hasMore } = Object(progress) as Record<string, unknown>;
+function renderJobProgress(progress: unknown): Html {
+  const { done, total, ...otherFields } = Object(progress) as Record<string, unknown>;
   const toText = (value: unknown): string =>
     truncate(typeof value === 'string' ? value : JSON.stringify(value), MAX_SHOWN);
   if (typeof done !== 'number' || typeof total !== 'number')
     return html`<p class="more">Progress: ${toText(progress)}</p>`;
-  const more = Object.keys(hasMore).length > 0 && html` <code>${toText(hasMore)}</code>`;
-  return html`<p class="more"><progress aria-label="Progress" value="${done}" max="${total}"></progress>${formatNumber(done)} of ${formatNumber(total)}${more}</p>`;
+  const extra = Object.keys(otherFields).length > 0 && html` <code>${toText(otherFields)}</code>`;
+  return html`<p class="more"><progress aria-label="Progress" value="${done}" max="${total}"></progress>${formatNumber(done)} of ${formatNumber(total)}${extra}</p>`;
 }
 
 /**
  * The handler reads no request body. The form's `enctype` is plain text because Fastify rejects the default one before
  * any handler runs.
  */
-function button(route: Route, name: Button, label: string, input: Readonly<Record<string, string>> = {}): Html {
+function renderButton(route: Route, name: Button, label: string, input: Readonly<Record<string, string>> = {}): Html {
   const action = buildUrl(route, { do: name, ...input });
   return html`<form method="post" enctype="text/plain" action="${action}"><button>${label}</button></form>`;
 }
 
 /** Hides buttons whose effect cannot be undone behind a warning. */
-function confirmation(label: string, warning: string, buttons: Html): Html {
+function renderConfirmation(label: string, warning: string, buttons: Html): Html {
   return html`<details class="sure" name="sure"><summary>${label} …</summary><div><p>${warning}</p>${buttons}</div></details>`;
 }
 

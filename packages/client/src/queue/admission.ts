@@ -42,19 +42,19 @@ export class Admission {
   }
 
   /**
-   * Reads the groups, and returns one operation for each. If a group changes before the commit, its operation leaves a
-   * wake-up instead. The caller must commit the operations at most once. `expected` estimates how many jobs each group
-   * will admit.
+   * Reads the groups, and returns one operation for each. If a group changes before the commit, its operation writes a
+   * wake-up (a request to try again) instead. The caller must commit the operations at most once. `expectedCount`
+   * estimates how many jobs each group will admit.
    */
-  async prepare(wakeUps: readonly WakeUp[], signal: AbortSignal, expected?: number): Promise<Operation[]> {
-    const merged = [...Map.groupBy(wakeUps, ({ group }) => group)].map(([group, groupWakeUps]) => ({
+  async prepare(wakeUps: readonly WakeUp[], signal: AbortSignal, expectedCount?: number): Promise<Operation[]> {
+    const mergedWakeUps = [...Map.groupBy(wakeUps, ({ group }) => group)].map(([group, groupWakeUps]) => ({
       group,
       released: groupWakeUps.reduce((sum, { released }) => sum + released, 0),
     }));
-    const max = Math.min(MAX_ADMITTED_PER_GROUP, Math.max(1, Math.floor(MAX_ADMITTED / merged.length)));
+    const max = Math.min(MAX_ADMITTED_PER_GROUP, Math.max(1, Math.floor(MAX_ADMITTED / mergedWakeUps.length)));
     const parts = await Promise.all(
-      chunk(merged, GROUPS_PER_READ).map((part) =>
-        this.#read(part, (released) => Math.min(max, expected ?? released), signal),
+      chunk(mergedWakeUps, GROUPS_PER_READ).map((part) =>
+        this.#read(part, (released) => Math.min(max, expectedCount ?? released), signal),
       ),
     );
     return parts.flat().map((state) => this.#admit(state));
@@ -71,15 +71,15 @@ export class Admission {
       cursor: this.#cursors.get(group) ?? new FolderCursor(`${keys.backlog}${group}/`),
       limit: expectedAdmissions(released) + 1,
     }));
-    const others = wakeUps.flatMap(({ group }) => [get(`${keys.slots}${group}`), get(`${keys.backlogged}${group}`)]);
-    const read = await readPages(this.#context, signal, pages, others);
+    const slotReads = wakeUps.flatMap(({ group }) => [get(`${keys.slots}${group}`), get(`${keys.backlogged}${group}`)]);
+    const read = await readPages(this.#context, signal, pages, slotReads);
     if (this.#cursors.size > MAX_CURSORS) this.#cursors.clear();
-    return wakeUps.map((wakeUp, at) => {
-      const { cursor } = pages[at] as (typeof pages)[0];
+    return wakeUps.map((wakeUp, index) => {
+      const { cursor } = pages[index] as (typeof pages)[0];
       if (cursor.isDeep) this.#cursors.set(wakeUp.group, cursor);
       else this.#cursors.delete(wakeUp.group);
-      const [slots, marker] = [0, 1].map((offset) => read[pages.length + 2 * at + offset]?.entries[0]);
-      return { ...wakeUp, slots, marker, backlog: read[at] as RangeResult };
+      const [slots, marker] = [0, 1].map((offset) => read[pages.length + 2 * index + offset]?.entries[0]);
+      return { ...wakeUp, slots, marker, backlog: read[index] as RangeResult };
     });
   }
 
@@ -93,23 +93,23 @@ export class Admission {
     const conditions = [isUnchanged(`${keys.slots}${group}`, slots)];
     const operations: Operation[] = [];
     let isDrained = true;
-    for (const [at, stored] of backlog.entries.entries()) {
+    for (const [index, stored] of backlog.entries.entries()) {
       const entry = parseEntry(stored);
       const hasRoom = inUse < (entry.limit ?? 1);
-      if (!hasRoom || (backlog.more && at === backlog.entries.length - 1)) {
+      if (!hasRoom || (backlog.more && index === backlog.entries.length - 1)) {
         if (hasRoom) operations.push(wakeUp(0));
         isDrained = false;
         break;
       }
       // The job goes to the back of the index, so that groups are served round-robin (Q9).
-      const admitted = {
+      const admittedEntry = {
         ...entry,
         sortKey: this.#sortKeys.create(0),
         joinedMs: parseTimestamp(entry.sortKey),
         isAdmitted: true as const,
       };
       conditions.push(isUnchanged(stored.key, stored));
-      operations.push(del(stored.key), putEntry(keys.lane(entry.priority), admitted), putMoved(keys, admitted));
+      operations.push(del(stored.key), putEntry(keys.lane(entry.priority), admittedEntry), putMoved(keys, admittedEntry));
       inUse++;
     }
     if (isDrained) {

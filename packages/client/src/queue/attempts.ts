@@ -64,8 +64,8 @@ export class Attempts<T> {
     crashes > 0 && attempt === this.#maxAttempts - 1;
 
   /**
-   * Whether the claim itself may record the job as started. Not with a single attempt: after a worker crash, the job
-   * would be dead-lettered even if it never started (Q3).
+   * Whether the claim itself may record the job as started. It may not if jobs get only one attempt: after a worker
+   * crash, the job would be dead-lettered even if it never started (Q3).
    */
   mayAnnounce({ isSuspect }: JobEntry): boolean {
     return this.#maxAttempts > 1 || isSuspect === true;
@@ -91,13 +91,13 @@ export class Attempts<T> {
     }
     const { held } = job.list.registration;
     const controller = new LinkedController(held.signal);
-    const tracked = new TrackedSignal(checkedSignal(controller, () => void held.signal.aborted));
-    const running: RunningAttempt = { job, controller, tracked, postponedMs: null };
+    const trackedSignal = new TrackedSignal(checkedSignal(controller, () => void held.signal.aborted));
+    const running: RunningAttempt = { job, controller, tracked: trackedSignal, postponedMs: null };
     this.#running.add(running);
     try {
-      await inJobSpan(this.#keys.name, job.payload, () => this.#withTimeout(this.#call(running), controller));
+      await inJobSpan(this.#keys.name, job.payload, () => this.#withTimeout(this.#callHandler(running), controller));
       const isInterrupted =
-        held.isLost || tracked.mayHaveInterrupted || running.postponedMs !== null || this.#isCancelled(job);
+        held.isLost || trackedSignal.mayHaveInterrupted || running.postponedMs !== null || this.#isCancelled(job);
       this.#report(job, startedAt, isInterrupted ? 'interrupted' : 'done');
       return isInterrupted ? this.#release(job, running.postponedMs) : REMOVE;
     } catch (error) {
@@ -119,7 +119,7 @@ export class Attempts<T> {
     return list.registration.has(cancellationKey(this.#keys, list.key, position));
   }
 
-  async #call(running: RunningAttempt): Promise<unknown> {
+  async #callHandler(running: RunningAttempt): Promise<unknown> {
     const { list, position, entry, payload } = running.job;
     const keys = this.#keys;
     const isHeld = (): Condition =>
@@ -160,23 +160,23 @@ export class Attempts<T> {
     });
   }
 
-  async #withTimeout(working: Promise<unknown>, controller: AbortController): Promise<void> {
+  async #withTimeout(handlerResult: Promise<unknown>, controller: AbortController): Promise<void> {
     const timeoutMs = this.#timeoutMs;
-    if (timeoutMs === null) return void (await working);
-    const ended = new AbortController();
-    const timedOut = this.#context.clock.sleep(timeoutMs, ended.signal).then(() => {
-      if (ended.signal.aborted) return;
+    if (timeoutMs === null) return void (await handlerResult);
+    const timerController = new AbortController();
+    const timedOut = this.#context.clock.sleep(timeoutMs, timerController.signal).then(() => {
+      if (timerController.signal.aborted) return;
       const text = `The job did not finish within ${timeoutMs} ms, so this attempt has failed. If it needs longer, raise the option timeout of work.`;
       const error = new ClientError('Timeout', 'unknown', text);
       controller.abort(error);
       throw error;
     });
     try {
-      await Promise.race([working, timedOut]);
+      await Promise.race([handlerResult, timedOut]);
     } finally {
-      ended.abort(null);
+      timerController.abort(null);
       // A rejection after the timeout is ignored.
-      working.catch(() => undefined);
+      handlerResult.catch(() => undefined);
     }
   }
 

@@ -23,14 +23,14 @@ export class QueueControl<T> implements Omit<Queue<T>, 'add' | 'addAll' | 'work'
   readonly #keys: QueueKeys;
   readonly #lookup: JobLookup;
   readonly #legacy: LegacyLookup;
-  readonly #failed: FailedJobs;
+  readonly #failedJobs: FailedJobs;
 
   constructor(context: Pick<RecipeContext, 'store' | 'clock'>, keys: QueueKeys, sortKeys: SortKeyGenerator) {
     this.#context = context;
     this.#keys = keys;
     this.#lookup = new JobLookup(context.store, keys, sortKeys);
     this.#legacy = new LegacyLookup(context.store, keys, sortKeys);
-    this.#failed = new FailedJobs(context, keys, sortKeys);
+    this.#failedJobs = new FailedJobs(context, keys, sortKeys);
   }
 
   async status(): ReturnType<Queue<T>['status']> {
@@ -54,10 +54,10 @@ export class QueueControl<T> implements Omit<Queue<T>, 'add' | 'addAll' | 'work'
         const isDelayed = parseDueMs(waiting.view.sortKey) > this.#context.clock.wallMs();
         return { ...this.#describeWaiting(waiting.view), state: isDelayed ? 'delayed' : 'waiting' };
       }
-      const view = running?.view ?? (await this.#legacyRunning()).find((job) => job.id === id);
+      const view = running?.view ?? (await this.#listLegacyRunning()).find((job) => job.id === id);
       if (view !== undefined)
         return { ...this.#describeRunning(view), priority: view.priority, error: view.error, state: 'running' };
-      const failed = await this.#failed.get(id);
+      const failed = await this.#failedJobs.get(id);
       if (failed === null) continue;
       const { key, priority, value, error, attempts = 0, failedMs } = failed;
       return { id, key, priority, value: value as T, attempt: attempts, error, failedMs, state: 'failed' };
@@ -75,15 +75,15 @@ export class QueueControl<T> implements Omit<Queue<T>, 'add' | 'addAll' | 'work'
       return `${rank}${('order' in job && job.order) || job.sortKey}`;
     };
     const front = [...legacy.front, ...current.front].sort((a, b) => (listOrder(a) < listOrder(b) ? -1 : 1));
-    const first = [...front, ...legacy.backlog, ...current.backlog].slice(0, limit);
-    const loaded = await this.#lookup.load(first.filter((job) => 'job' in job));
-    return first
-      .flatMap((job) => ('job' in job ? (loaded.get(job) ?? []) : job))
+    const firstJobs = [...front, ...legacy.backlog, ...current.backlog].slice(0, limit);
+    const views = await this.#lookup.load(firstJobs.filter((job) => 'job' in job));
+    return firstJobs
+      .flatMap((job) => ('job' in job ? (views.get(job) ?? []) : job))
       .map((view) => this.#describeWaiting(view));
   }
 
   async running(): ReturnType<Queue<T>['running']> {
-    return (await Promise.all([this.#legacyRunning(), this.#lookup.running()]))
+    return (await Promise.all([this.#listLegacyRunning(), this.#lookup.running()]))
       .flat()
       .map((view) => this.#describeRunning(view));
   }
@@ -122,7 +122,7 @@ export class QueueControl<T> implements Omit<Queue<T>, 'add' | 'addAll' | 'work'
 
   async failed(options: Parameters<Queue<T>['failed']>[0] = {}): ReturnType<Queue<T>['failed']> {
     checkOptions('failed', options, ['fromId', 'limit']);
-    const jobs = await this.#failed.list(options.fromId ?? '', options.limit);
+    const jobs = await this.#failedJobs.list(options.fromId ?? '', options.limit);
     return jobs.map(({ id, key, value, error, details, attempts, failedMs }) => {
       return { id, key, value: value as T, error, details, attempts, failedMs };
     });
@@ -130,20 +130,20 @@ export class QueueControl<T> implements Omit<Queue<T>, 'add' | 'addAll' | 'work'
 
   async retry(id: string): Promise<boolean> {
     checkName(id, 'A job');
-    return this.#failed.change('retry', id);
+    return this.#failedJobs.change('retry', id);
   }
 
   async discard(id: string): Promise<boolean> {
     checkName(id, 'A job');
-    return this.#failed.change('discard', id);
+    return this.#failedJobs.change('discard', id);
   }
 
   retryAll(options: BulkOptions = {}): Promise<number> {
-    return this.#failed.changeAll('retry', options);
+    return this.#failedJobs.changeAll('retry', options);
   }
 
   discardAll(options: BulkOptions = {}): Promise<number> {
-    return this.#failed.changeAll('discard', options);
+    return this.#failedJobs.changeAll('discard', options);
   }
 
   /**
@@ -161,8 +161,8 @@ export class QueueControl<T> implements Omit<Queue<T>, 'add' | 'addAll' | 'work'
   /** Like `find`, but skips the scan of legacy jobs if a newer job is waiting. */
   async #findNewest(id: string, withClaims: boolean): Promise<FoundJobs> {
     const mayBeLegacy = await this.#hasLegacyWaiting();
-    const found = await this.#lookup.find(id, withClaims);
-    return found.waiting.length > 0 || !mayBeLegacy ? found : this.find(id, withClaims);
+    const jobs = await this.#lookup.find(id, withClaims);
+    return jobs.waiting.length > 0 || !mayBeLegacy ? jobs : this.find(id, withClaims);
   }
 
   /** Resolves with false if a job has moved or was claimed since it was read. The caller must then look it up again. */
@@ -171,13 +171,13 @@ export class QueueControl<T> implements Omit<Queue<T>, 'add' | 'addAll' | 'work'
   }
 
   #hasLegacyWaiting(): Promise<boolean> {
-    const { lanes, backlog, first } = this.#keys.legacy;
-    return this.#hasAny([...lanes, backlog, first]);
+    const { lanes, backlog, first: firstJobs } = this.#keys.legacy;
+    return this.#hasAny([...lanes, backlog, firstJobs]);
   }
 
-  async #legacyRunning(): Promise<readonly JobView[]> {
-    const { claims, first } = this.#keys.legacy;
-    return (await this.#hasAny([claims, first])) ? this.#legacy.running() : [];
+  async #listLegacyRunning(): Promise<readonly JobView[]> {
+    const { claims, first: firstJobs } = this.#keys.legacy;
+    return (await this.#hasAny([claims, firstJobs])) ? this.#legacy.running() : [];
   }
 
   async #hasAny(folders: readonly string[]): Promise<boolean> {

@@ -42,27 +42,28 @@ export async function countJobs(
   const [claims = [], legacyClaims = [], firstLayoutEntries = [], registry = []] = read
     .slice(countedFolders.length)
     .map(({ entries }) => entries);
-  const held = await lookup.load(
+  const claimedJobs = await lookup.load(
     parseOpenClaims(claims).map(({ entry }) => entry),
     true,
   );
-  const firstKeys = new Set(firstLayoutEntries.map(({ key }) => key));
+  const firstLayoutKeys = new Set(firstLayoutEntries.map(({ key }) => key));
   const firstLayoutJobs = firstLayoutPrefixes(legacy.first, firstLayoutEntries);
-  const firstLayoutRunning = firstLayoutJobs.filter((prefix) => firstKeys.has(`${prefix}claim`)).length;
-  // Backlog jobs count as ready while a wake-up is pending, because their group could admit them.
-  const unadmitted = [
+  const firstLayoutRunning = firstLayoutJobs.filter((prefix) => firstLayoutKeys.has(`${prefix}claim`)).length;
+  // Backlog jobs count as ready while a wake-up (a request to admit more jobs of a group) is pending, because they
+  // could be admitted.
+  const admissibleFolders = [
     ...(resultFor(keys.backlog).count > 0 ? [keys.wakeups] : []),
     ...(resultFor(legacy.wakeups).count > 0 ? [legacy.backlog] : []),
   ];
   const nowMs = clock.wallMs();
-  const heads = [...lanes, ...unadmitted].flatMap((folder) => resultFor(folder).entries.map(parseEntry));
-  const readyMs = heads.filter(({ sortKey }) => parseDueMs(sortKey) <= nowMs).map(waitingSinceMs);
+  const frontEntries = [...lanes, ...admissibleFolders].flatMap((folder) => resultFor(folder).entries.map(parseEntry));
+  const readyMs = frontEntries.filter(({ sortKey }) => parseDueMs(sortKey) <= nowMs).map(waitingSinceMs);
   return {
     waiting: [...lanes, ...backlogs].reduce(
       (sum, folder) => sum + resultFor(folder).count,
       firstLayoutJobs.length - firstLayoutRunning,
     ),
-    running: held.size + parseLegacyClaims(legacyClaims).length + firstLayoutRunning,
+    running: claimedJobs.size + parseLegacyClaims(legacyClaims).length + firstLayoutRunning,
     isPaused: registry.some(({ key }) => key === keys.paused),
     failed: resultFor(keys.failed).count,
     workers: registry.filter(({ key }) => keys.isRegistration(key)).length,

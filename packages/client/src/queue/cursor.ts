@@ -66,19 +66,19 @@ export class FolderCursor {
 }
 
 /**
- * Reads the pages and `others` at one revision, and returns the results in that order. There may be at most 128 reads
- * in total.
+ * Reads the pages and `otherReads` at one revision, and returns the results in that order. There may be at most 128
+ * reads in total.
  */
 export async function readPages(
   context: RecipeContext,
   signal: AbortSignal,
   requests: readonly PageRequest[],
-  others: readonly Operation[] = [],
+  otherReads: readonly Operation[] = [],
 ): Promise<readonly RangeResult[]> {
   for (;;) {
-    const reads = [...requests.map((request) => request.cursor.read(request)), ...others];
+    const reads = [...requests.map((request) => request.cursor.read(request)), ...otherReads];
     const read = await readAtomically(context, signal, reads);
-    const accepted = requests.map((request, at) => request.cursor.accept(request, read[at] as RangeResult));
-    if (!accepted.includes(false)) return read;
+    const completeness = requests.map((request, index) => request.cursor.accept(request, read[index] as RangeResult));
+    if (!completeness.includes(false)) return read;
   }
 }

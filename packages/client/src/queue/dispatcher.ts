@@ -1,5 +1,5 @@
 /**
- * The main loop of one incarnation of a worker. It claims jobs for the free slots and acks finished jobs, in
+ * The main loop of a worker while it has one registration. It claims jobs for the free slots and acks finished jobs, in
  * transactions called rounds (see `rounds.ts`).
  */
 import { ClientError } from '../support/error.ts';
@@ -62,7 +62,7 @@ export class Dispatcher<T> {
   }
 
   onEnded(ack: Ack): void {
-    // Ignore jobs of an earlier incarnation, because the rescuer requeues them.
+    // Ignore jobs that were claimed under an earlier registration, because the rescuer requeues them.
     if (ack.claim.list.registration === this.#scope.registration) {
       if (this.#acks.push(ack) === 1) this.#ackAtMs = this.#scope.context.clock.monotonicMs() + ACK_DELAY_MS;
     }
@@ -109,17 +109,17 @@ export class Dispatcher<T> {
       : 0;
   }
 
-  #demand(): Demand {
+  #computeDemand(): Demand {
     const { registration, signal } = this.#scope;
     if (signal.aborted || !registration.isKnown || registration.isPaused) return { free: 0, total: 0 };
     const { free, total } = this.#slots.demand(this.#permits === null ? this.#roundMs : null);
-    const scaled = Math.ceil(total * this.#batchScale);
-    return { free: Math.min(free, scaled), total: scaled };
+    const scaledTotal = Math.ceil(total * this.#batchScale);
+    return { free: Math.min(free, scaledTotal), total: scaledTotal };
   }
 
-  async #refresh(wanted: number): Promise<void> {
+  async #refresh(wantedCount: number): Promise<void> {
     const { registration, signal } = this.#scope;
-    await this.#index.refresh(wanted * registration.size * PAGE_FACTOR).catch((error: unknown) => {
+    await this.#index.refresh(wantedCount * registration.size * PAGE_FACTOR).catch((error: unknown) => {
       if (!signal.aborted) throw error;
     });
   }
@@ -128,22 +128,22 @@ export class Dispatcher<T> {
     const { signal } = this.#scope;
     const { exclusiveForMs } = this.#slots;
     if (exclusiveForMs > 0) this.alarm.ringIn(exclusiveForMs);
-    const wanted = this.#demand().total;
-    if (wanted === 0) return [];
+    const wantedCount = this.#computeDemand().total;
+    if (wantedCount === 0) return [];
     try {
-      await this.#refresh(wanted + this.#slots.endingWithin(this.#roundMs));
-      await this.#legacy.convert(wanted);
+      await this.#refresh(wantedCount + this.#slots.endingWithin(this.#roundMs));
+      await this.#legacy.convert(wantedCount);
     } catch (error) {
       if (!signal.aborted) throw error;
     }
     // More jobs may have ended during the reads.
-    const demand = this.#demand();
+    const demand = this.#computeDemand();
     if (demand.total === 0) return [];
     const { chosen, retryInMs } = this.#select(demand);
     if (chosen.length === 0) this.alarm.ringIn(this.#index.isLive ? retryInMs : Math.min(retryInMs, POLL_MS));
-    return chosen.slice(0, this.#permits?.acquire(chosen.length, this.alarm.ring)).map((candidate, at) => ({
+    return chosen.slice(0, this.#permits?.acquire(chosen.length, this.alarm.ring)).map((candidate, index) => ({
       ...candidate,
-      isAnnounced: at < demand.free && this.#attempts.mayAnnounce(candidate.entry),
+      isAnnounced: index < demand.free && this.#attempts.mayAnnounce(candidate.entry),
     }));
   }
 
@@ -155,19 +155,19 @@ export class Dispatcher<T> {
     const state = { held: this.#slots.held, hasFreeSlot: demand.free > 0, rank, nowMs, needsQuarantine };
     const quarantine = applyQuarantine(this.#legacy.beforeUnconverted(this.#index.lanes()), state);
     if (quarantine.alone !== undefined) return { chosen: [quarantine.alone], retryInMs: 0 };
-    const situation = { rank, size, isLive: this.#index.isLive, nowMs, claimMs: MIN_CLAIM_MS + 2 * this.#roundMs };
-    const { chosen, retryInMs } = select(quarantine.lanes, demand, situation);
+    const selectionContext = { rank, size, isLive: this.#index.isLive, nowMs, claimMs: MIN_CLAIM_MS + 2 * this.#roundMs };
+    const { chosen, retryInMs } = select(quarantine.lanes, demand, selectionContext);
     return { chosen, retryInMs: Math.min(retryInMs, quarantine.retryInMs) };
   }
 
   async #runRound(chosen: Round['candidates']): Promise<void> {
     const { context, registration, signal } = this.#scope;
     const acks = takeBatch(this.#acks, estimateAckBytes, ACKS_BYTES * this.#batchScale);
-    const ended = new Set(acks.map(({ claim }) => claim.entry.job));
+    const ackedJobs = new Set(acks.map(({ claim }) => claim.entry.job));
     // Backpressure: acks must not pile up behind new claims.
     const isFull = this.#acks.length > 0 || acks.some((ack) => estimateAckBytes(ack) > ACKS_BYTES * this.#batchScale);
     // A stale view can list a job that this round requeues, and a transaction must not put a key that it deletes.
-    const candidates = isFull ? [] : chosen.filter(({ entry }) => !ended.has(entry.job));
+    const candidates = isFull ? [] : chosen.filter(({ entry }) => !ackedJobs.has(entry.job));
     const started = this.#slots.takeUnrecorded().filter(({ list }) => list.registration === registration);
     const startedMs = context.clock.monotonicMs();
     try {
@@ -177,8 +177,8 @@ export class Dispatcher<T> {
       // Jobs that finish within one round trip leave no time to read the next page afterwards, so it is prefetched.
       const areJobsShort = claims.length > 0 && this.#slots.canRunWithin(claims.length, this.#roundMs);
       const [jobs] = await Promise.all([this.#rounds.load(claims), areJobsShort && this.#refresh(candidates.length)]);
-      for (const [at, claim] of claims.entries())
-        if (jobs[at] === null) this.onEnded({ claim, outcome: { type: 'remove' } });
+      for (const [index, claim] of claims.entries())
+        if (jobs[index] === null) this.onEnded({ claim, outcome: { type: 'remove' } });
       this.#start(jobs.filter((job) => job !== null));
     } catch (error) {
       const isTooLarge = error instanceof ClientError && error.code === 'TooLarge';

@@ -1,6 +1,6 @@
 /**
  * A *duty* is a maintenance task that only one worker of a queue needs to perform, such as rescuing stalled jobs. No
- * worker is elected for it: each worker acts after a delay that grows with its rank.
+ * worker is elected for it: each worker acts after a delay that grows with its rank (its position in the registry).
  */
 import { type RecipeContext } from '../recipes/shared/context.ts';
 import type { Change, Span } from '../store/types.ts';
@@ -10,13 +10,13 @@ import type { QueueKeys } from './keys.ts';
 import type { Registration } from './registry.ts';
 import type { SortKeyGenerator } from './sort-keys.ts';
 
-/** The state shared by the components of one incarnation of a worker. */
+/** The state that a worker's components share while it has one registration. */
 export interface WorkerScope {
   readonly context: RecipeContext;
   readonly keys: QueueKeys;
   readonly sortKeys: SortKeyGenerator;
   readonly registration: Registration;
-  /** Aborted when the incarnation stops claiming jobs. */
+  /** Aborted when the worker stops claiming jobs under this registration. */
   readonly signal: AbortSignal;
 }
 

@@ -81,9 +81,9 @@ export function encodeName(name: string): string {
   if (encoded.length <= MAX_NAME_LENGTH) return encoded;
   // Two rounds of FNV-1a with different multipliers. An encoded name never contains `#`.
   let [first, second] = [0x811c9dc5, 0x811c9dc5];
-  for (let at = 0; at < encoded.length; at++) {
-    first = Math.imul(first ^ encoded.charCodeAt(at), 0x01000193);
-    second = Math.imul(second ^ encoded.charCodeAt(at), 0x5bd1e995);
+  for (let index = 0; index < encoded.length; index++) {
+    first = Math.imul(first ^ encoded.charCodeAt(index), 0x01000193);
+    second = Math.imul(second ^ encoded.charCodeAt(index), 0x5bd1e995);
   }
   return `${encoded.slice(0, MAX_NAME_LENGTH)}#${(first >>> 0).toString(36)}.${(second >>> 0).toString(36)}`;
 }
@@ -96,8 +96,8 @@ export function createJob(
 ): { readonly entry: JobEntry; readonly payload: Operation } {
   const { id, sortKey, trace, priority, atOnce, json } = job;
   const name = encodeName(id);
-  const head = { id: name.includes('#') ? id : undefined, key: job.key, atOnce, priority, trace, turn: job.turn };
-  const text = formatJob(head, json, isPadded);
+  const metadata = { id: name.includes('#') ? id : undefined, key: job.key, atOnce, priority, trace, turn: job.turn };
+  const text = formatJob(metadata, json, isPadded);
   const entry: JobEntry = {
     sortKey,
     // A generated id equals the sort key, so it is stored only once.
@@ -110,9 +110,9 @@ export function createJob(
   return { entry, payload: put(`${keys.data}${entry.job}`, text) };
 }
 
-/** Serializes `head` with an added field `value`, whose content is the already serialized `json`. */
-export function formatJob(head: object, json: string, isPadded = true): string {
-  const fields = JSON.stringify(head).slice(1, -1);
+/** Serializes `metadata` with an added field `value`, whose content is the already serialized `json`. */
+export function formatJob(metadata: object, json: string, isPadded = true): string {
+  const fields = JSON.stringify(metadata).slice(1, -1);
   const text = `{${fields}${fields === '' ? '' : ','}"value":${json}}`;
   return isPadded && text.length >= LARGE_PAYLOAD_BYTES ? text + ' '.repeat(PADDING_BYTES) : text;
 }

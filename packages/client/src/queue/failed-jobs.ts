@@ -50,9 +50,9 @@ export class FailedJobs {
 
   /** Resolves with false if no such job has failed. */
   async change(action: Action, id: string): Promise<boolean> {
-    let changed = 0;
-    for (const stored of await this.#readAll(id)) changed += await this.#commit(action, [stored], undefined);
-    return changed > 0;
+    let changedCount = 0;
+    for (const stored of await this.#readAll(id)) changedCount += await this.#commit(action, [stored], undefined);
+    return changedCount > 0;
   }
 
   /** Applies the action to the jobs that had failed before the call, oldest first. Resolves with their number. */
@@ -67,24 +67,24 @@ export class FailedJobs {
       beforeMs === null || (this.#parse(stored).failedMs ?? Number.POSITIVE_INFINITY) <= beforeMs;
     if (signal?.aborted) throw abortError(signal);
     const { read } = await store.txn([], [getSome({ prefix: this.#keys.failed }, { keysOnly: true })], [], { signal });
-    const listed = read.flatMap(({ entries }) => entries).filter((stored) => this.#belongsToQueue(stored));
-    let changed = 0;
+    const listedEntries = read.flatMap(({ entries }) => entries).filter((stored) => this.#belongsToQueue(stored));
+    let changedCount = 0;
     for (const part of chunk(
-      listed.sort((a, b) => a.revision - b.revision),
+      listedEntries.sort((a, b) => a.revision - b.revision),
       BATCH_JOBS,
     )) {
       if (signal?.aborted) throw abortError(signal);
       const needsValues = action === 'retry' || beforeMs !== null;
-      const current = needsValues ? await this.#readUnchanged(part, signal) : part;
-      for (const rest = current.filter(isOld); rest.length > 0; ) {
-        changed += await this.#commit(
+      const currentEntries = needsValues ? await this.#readUnchanged(part, signal) : part;
+      for (const remaining = currentEntries.filter(isOld); remaining.length > 0; ) {
+        changedCount += await this.#commit(
           action,
-          takeBatch(rest, ({ key, bytes }) => 1.2 * bytes.length + 8 * key.length),
+          takeBatch(remaining, ({ key, bytes }) => 1.2 * bytes.length + 8 * key.length),
           signal,
         );
       }
     }
-    return changed;
+    return changedCount;
   }
 
   /** Returns the dead letters with an id, oldest first. */
@@ -97,14 +97,14 @@ export class FailedJobs {
       .sort((a, b) => a.revision - b.revision);
   }
 
-  async #readUnchanged(listed: readonly Entry[], signal: AbortSignal | undefined): Promise<Entry[]> {
+  async #readUnchanged(listedEntries: readonly Entry[], signal: AbortSignal | undefined): Promise<Entry[]> {
     const { read } = await this.#context.store.txn(
       [],
-      listed.map(({ key }) => get(key)),
+      listedEntries.map(({ key }) => get(key)),
       [],
       { signal },
     );
-    return read.flatMap(({ entries }, at) => entries.filter(({ revision }) => revision === listed[at]?.revision));
+    return read.flatMap(({ entries }, index) => entries.filter(({ revision }) => revision === listedEntries[index]?.revision));
   }
 
   /** Resolves with the number of jobs changed. Jobs that were modified concurrently are skipped. */
@@ -118,9 +118,9 @@ export class FailedJobs {
       operations.push(...storeJobs(this.#sortKeys, jobs, await readLegacyUse(store, jobs, { signal })));
     }
     if ((await store.txn(conditions, pack(operations), [], { signal })).succeeded) return batch.length;
-    let changed = 0;
-    if (batch.length > 1) for (const stored of batch) changed += await this.#commit(action, [stored], signal);
-    return changed;
+    let changedCount = 0;
+    if (batch.length > 1) for (const stored of batch) changedCount += await this.#commit(action, [stored], signal);
+    return changedCount;
   }
 
   #toNewJob(stored: Entry): QueuedJob {

@@ -1,8 +1,9 @@
 /**
- * How jobs join a group and release its concurrency slots. `admission.ts` assigns free slots to the group's backlog.
+ * How jobs join a group (the jobs that share a `key`) and release its concurrency slots. `admission.ts` assigns free
+ * slots to the group's backlog.
  *
- * Invariant: whenever a group has both a backlog and a free slot, a wake-up key exists or an admitted job is
- * unfinished. Some worker will therefore run the admission (Q8).
+ * Invariant: whenever a group has both a backlog and a free slot, a wake-up key (a stored request to admit more jobs)
+ * exists or an admitted job is unfinished. Some worker will therefore run the admission (Q8).
  */
 import { type Comparison, key, type Operation, put } from '../store/operations.ts';
 import { type JobEntry, putEntry } from './entries.ts';
@@ -58,11 +59,11 @@ export function joinGroup(keys: QueueKeys, sortKeys: SortKeyGenerator, entries: 
   const isLegacy: Comparison = { ...(slots.is(SLOTS_PREFIX) as Comparison), result: 'less' };
   // If other jobs are waiting, either no slot is free or an admission is already pending.
   const mayHaveRoom = (first.limit ?? 1) > 1 ? [hasNoBacklog] : [hasNoBacklog, isLegacy];
-  const admit = [putSlotsInUse(keys, group, 1), putEntry(keys.lane(first.priority), { ...first, isAdmitted: true })];
-  if (others.length > 0) admit.push(markBacklogged);
-  if ((others[0]?.limit ?? 1) > 1) admit.push(wakeUp);
-  const append = [putEntry(backlog, first), markBacklogged, when(mayHaveRoom, [wakeUp])];
-  return [when([slots.isAbsent(), hasNoBacklog], admit, append), ...others.map((entry) => putEntry(backlog, entry))];
+  const admitOperations = [putSlotsInUse(keys, group, 1), putEntry(keys.lane(first.priority), { ...first, isAdmitted: true })];
+  if (others.length > 0) admitOperations.push(markBacklogged);
+  if ((others[0]?.limit ?? 1) > 1) admitOperations.push(wakeUp);
+  const appendOperations = [putEntry(backlog, first), markBacklogged, when(mayHaveRoom, [wakeUp])];
+  return [when([slots.isAbsent(), hasNoBacklog], admitOperations, appendOperations), ...others.map((entry) => putEntry(backlog, entry))];
 }
 
 /** Releases a job's group slot without reading the group. It leaves a wake-up for the scheduler. */

@@ -53,18 +53,18 @@ test.each(['normal', 'high', 'low'] as const)(
   },
 );
 
-test.each([0, 1])('keyed jobs run while worker %i stops and finishes a long job', async (stopping) => {
+test.each([0, 1])('keyed jobs run while worker %i stops and finishes a long job', async (stoppingIndex) => {
   const queue = connect().queue<string>('a');
   const stop = new AbortController();
   const started: string[] = [];
   const stores = [connect(), connect()];
   await queue.add('long');
-  void stores[stopping]?.queue('a').work(() => clock.sleep(600 * SECOND), { signal: stop.signal });
+  void stores[stoppingIndex]?.queue('a').work(() => clock.sleep(600 * SECOND), { signal: stop.signal });
   await clock.sleep(SECOND);
   // The worker with the lowest lease id admits grouped jobs. Repeat, so that it is sometimes the stopping worker.
   for (let round = 0; round < 8; round++) {
     const stopOther = new AbortController();
-    void stores[1 - stopping]?.queue<string>('a').work(({ value }) => void started.push(value), { signal: stopOther.signal });
+    void stores[1 - stoppingIndex]?.queue<string>('a').work(({ value }) => void started.push(value), { signal: stopOther.signal });
     await clock.sleep(SECOND);
     stop.abort();
     await queue.add('keyed', { key: 'ann' });
@@ -77,7 +77,7 @@ test.each([0, 1])('keyed jobs run while worker %i stops and finishes a long job'
 test('a key that sorts last is not starved by the backlogs of other keys', async () => {
   const queue = connect().queue<string>('a');
   await queue.add('zoe', { key: 'zoe' });
-  await queue.addAll(Array.from({ length: 1_500 }, (_, at) => ({ value: 'other', key: `customer-${at % 300}` })));
+  await queue.addAll(Array.from({ length: 1_500 }, (_, index) => ({ value: 'other', key: `customer-${index % 300}` })));
   const started: string[] = [];
   void connect(randomLatency)
     .queue<string>('a')
@@ -143,7 +143,7 @@ test('readyForMs includes a keyed job that no worker has seen, but not one block
 test('a burst of replacements on a slow store leaves the last value, and only one call reports a new job', async () => {
   const queue = connect(randomLatency).queue<number>('a');
   const added = await Promise.all(
-    Array.from({ length: 1_000 }, (_, at) => queue.add(at, { id: 'draft', replace: true })),
+    Array.from({ length: 1_000 }, (_, index) => queue.add(index, { id: 'draft', replace: true })),
   );
   expect(added.filter(({ isNew }) => isNew)).toHaveLength(1);
   expect(await queue.waiting()).toMatchObject([{ id: 'draft', value: 999 }]);
@@ -151,7 +151,7 @@ test('a burst of replacements on a slow store leaves the last value, and only on
 
 test('addAll keeps the order of a group when only some of its jobs use replace (Q5)', async () => {
   const queue = connect(randomLatency).queue<number>('a');
-  const values = Array.from({ length: 300 }, (_, at) => at);
+  const values = Array.from({ length: 300 }, (_, index) => index);
   await queue.addAll(values.map((value) => ({ value, id: `${value}`, key: 'ann', replace: value % 3 !== 1 })));
   expect((await queue.waiting({ limit: 300 })).map(({ value }) => value)).toEqual(values);
 });
@@ -166,11 +166,11 @@ test.each([2, 3, 10, 100])(
         yield { value, key: `${value % keys}` };
       }
     }
-    const before = server.revision;
+    const revisionBefore = server.revision;
     expect(await queue.addAll(jobs())).toBe(2_000);
-    expect(server.revision - before).toBeLessThan(40);
-    const listed = (await queue.waiting({ limit: 2_000 })).filter(({ key }) => key === '1').map(({ value }) => value);
-    expect(listed).toEqual(listed.toSorted((a, b) => a - b));
+    expect(server.revision - revisionBefore).toBeLessThan(40);
+    const listedValues = (await queue.waiting({ limit: 2_000 })).filter(({ key }) => key === '1').map(({ value }) => value);
+    expect(listedValues).toEqual(listedValues.toSorted((a, b) => a - b));
   },
 );
 
@@ -191,8 +191,8 @@ test('the age of a ready job includes its time in the backlog of its group (Q11)
 });
 
 test.each([
-  ['sooner keeps', 0, 'aabc'],
-  ['later gives up', '2h', 'abca'],
+  ['an earlier time keeps', 0, 'aabc'],
+  ['a later time gives up', '2h', 'abca'],
 ])('rescheduling a job during its backoff: %s its position in its group (Q5)', async (_, after, expected) => {
   const queue = connect().queue<string>('a');
   await queue.addAll(['a', 'b', 'c'].map((id) => ({ id, value: id, key: 'ann' })));
@@ -237,8 +237,8 @@ test('a burst of overdue jobs of one key holds up no other due job, and stays in
   void slowLink.work(({ value }) => started.push(value), { concurrency: 4 });
   await clock.sleep(2 * SECOND);
   expect(started).toEqual(expect.arrayContaining(['other key', 'no key', 'high']));
-  const hot = started.filter((value) => typeof value === 'number');
-  expect(hot).toEqual(hot.map((_, at) => at));
+  const hotValues = started.filter((value) => typeof value === 'number');
+  expect(hotValues).toEqual(hotValues.map((_, index) => index));
 });
 
 test('a job whose delay passes before its transaction commits stays behind the earlier ones of its key (Q5)', async () => {

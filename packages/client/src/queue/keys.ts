@@ -52,8 +52,8 @@ export class QueueKeys {
   constructor(name: string) {
     this.name = name;
     // The name is encoded, because another queue's name may start with this one and a slash.
-    const shared = `queues/${encodeURIComponent(name)}/`;
-    const root = `${shared}.v3/`;
+    const queuePrefix = `queues/${encodeURIComponent(name)}/`;
+    const root = `${queuePrefix}.v3/`;
     this.root = root;
     this.data = `${root}data/`;
     this.index = `${root}index/`;
@@ -66,14 +66,14 @@ export class QueueKeys {
     this.errors = `${root}errors/`;
     this.claims = `${root}claims/`;
     this.rounds = `${root}rounds/`;
-    this.workers = `${shared}workers.v3/`;
-    this.paused = `${shared}workers/paused`;
-    this.slots = `${shared}turns/`;
-    this.adds = `${shared}adds/`;
+    this.workers = `${queuePrefix}workers.v3/`;
+    this.paused = `${queuePrefix}workers/paused`;
+    this.slots = `${queuePrefix}turns/`;
+    this.adds = `${queuePrefix}adds/`;
     // The first layout did not encode the name.
     this.failed = `queues/${name}/failed/`;
     this.ids = `queues/${name}/ids/`;
-    this.legacy = new LegacyKeys(name, shared);
+    this.legacy = new LegacyKeys(name, queuePrefix);
   }
 
   /** The prefixes of all keys of this queue. */

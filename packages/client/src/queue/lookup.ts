@@ -87,7 +87,7 @@ export class JobLookup {
   }
 
   /**
-   * Returns the jobs with this id, newest first. An id can have several after its dedup key has expired, or after
+   * Returns the jobs with this id, newest first. Several jobs can share an id after its dedup key has expired, or after
    * `replace`. Running jobs are included only if `withClaims` is set.
    */
   async find(id: string, withClaims: boolean): Promise<FoundJobs> {
@@ -115,13 +115,13 @@ export class JobLookup {
           (folder) => `${folder}${sortKey}`,
         );
         const claimReads = withClaims ? [get({ prefix: keys.claims }), get({ prefix: keys.workers })] : [];
-        const found = await this.#read([
+        const results = await this.#read([
           get(`${keys.moved}${job}`),
           ...entryKeys.map((each) => get(each)),
           ...claimReads,
         ]);
-        const [claims = [], workers = []] = found.splice(1 + entryKeys.length);
-        const [[now] = [], ...locations] = found;
+        const [claims = [], workers = []] = results.splice(1 + entryKeys.length);
+        const [[movedEntry] = [], ...locations] = results;
         const [stored] = locations.flat();
         const toJobView = ({ attempt = 0, joinedMs }: JobEntry): JobView => ({
           ...payload,
@@ -131,7 +131,7 @@ export class JobLookup {
           error,
         });
         if (stored !== undefined) waiting.push(this.#waitingJob(stored, toJobView));
-        hasMoved ||= (now?.text ?? parseOriginalSortKey(job)) !== sortKey;
+        hasMoved ||= (movedEntry?.text ?? parseOriginalSortKey(job)) !== sortKey;
         const claim = parseOpenClaims(claims).find(({ entry }) => entry.job === job);
         if (claim !== undefined)
           running.push({ view: withClaim(toJobView(claim.entry), claim), removal: this.#cancellation(claim, workers) });
@@ -140,7 +140,10 @@ export class JobLookup {
     }
   }
 
-  /** Returns the first entries of each folder. Those in `backlog` wait for a slot of their group. */
+  /**
+   * Returns the first waiting entries. Those in `backlog` wait for a slot of their group; those in `front` are ready or
+   * delayed.
+   */
   async waiting(limit: number): Promise<{ readonly front: JobEntry[]; readonly backlog: JobEntry[] }> {
     const keys = this.#keys;
     const folders = [keys.backlog, keys.delayed, ...PRIORITIES.map((priority) => keys.lane(priority))];
@@ -164,11 +167,11 @@ export class JobLookup {
   async load(entries: readonly JobEntry[], keysOnly = false): Promise<ReadonlyMap<JobEntry, JobView>> {
     const { data, errors } = this.#keys;
     const views = new Map<JobEntry, JobView>();
-    for (const rest = [...entries]; rest.length > 0; ) {
-      const batch = takeBatch(rest, ({ bytes = 0 }) => Math.max(bytes, MIN_READ_BYTES));
+    for (const remaining = [...entries]; remaining.length > 0; ) {
+      const batch = takeBatch(remaining, ({ bytes = 0 }) => Math.max(bytes, MIN_READ_BYTES));
       const names = batch.flatMap(({ job, hasError }) => [`${data}${job}`, ...(hasError ? [`${errors}${job}`] : [])]);
-      const found = await this.#read(names.map((name) => getSome(name, { keysOnly })));
-      const byKey = new Map(found.flat().map((stored) => [stored.key, stored]));
+      const results = await this.#read(names.map((name) => getSome(name, { keysOnly })));
+      const byKey = new Map(results.flat().map((stored) => [stored.key, stored]));
       for (const entry of batch) {
         const { job, sortKey, joinedMs, attempt = 0 } = entry;
         const stored = byKey.get(`${data}${job}`);

@@ -33,7 +33,7 @@ test.each([
       await clock.sleep(jobMs);
     };
     const stop = new AbortController();
-    const working = Array.from({ length: workers }, async () => {
+    const workerRuns = Array.from({ length: workers }, async () => {
       const queue = (await scene.open()).queue('mail', { rateLimit: { limit, per: perMs } });
       await queue.work(handler, { concurrency, signal: stop.signal });
     });
@@ -42,9 +42,9 @@ test.each([
     await producer.addAll(jobs);
     await clock.sleep(1.5 * WINDOWS * perMs);
     stop.abort();
-    await Promise.all(working);
+    await Promise.all(workerRuns);
     expect(startsMs).toHaveLength(jobs.length);
-    const spansMs = startsMs.slice(limit).map((ms, at) => ms - (startsMs[at] ?? 0));
+    const spansMs = startsMs.slice(limit).map((ms, index) => ms - (startsMs[index] ?? 0));
     expect(Math.min(...spansMs)).toBeGreaterThanOrEqual(perMs);
   },
 );
@@ -136,21 +136,21 @@ class Model {
       if (outcome === 'cancel') await this.#queue.cancel(id, { running: true });
     };
     const stop = new AbortController();
-    const working = [1, 3].map((concurrency) =>
+    const workerRuns = [1, 3].map((concurrency) =>
       this.#queue.work(handler, { concurrency, attempts: 1, signal: stop.signal }),
     );
     await this.#scene.world.clock.sleep(5 * SECOND);
     stop.abort();
-    await Promise.all(working);
+    await Promise.all(workerRuns);
     const stalled = [...this.jobs].filter(([, job]) => job.state === 'waiting' && !this.#isBlocked(job));
     expect({ wrongStarts, stalled }).toEqual({ wrongStarts: [], stalled: [] });
   }
 
   async compare(): Promise<void> {
     for (const id of IDS) {
-      const [found, job] = [await this.#queue.get(id), this.jobs.get(id)];
+      const [actual, job] = [await this.#queue.get(id), this.jobs.get(id)];
       const state = job?.state === 'postponed' ? 'delayed' : job?.state;
-      expect([id, found?.value, found?.key, found?.state]).toEqual([id, job?.value, job?.key, state]);
+      expect([id, actual?.value, actual?.key, actual?.state]).toEqual([id, job?.value, job?.key, state]);
     }
     const waiting = [...this.jobs].filter(([, { state }]) => state !== 'failed').map(([id]) => id);
     expect((await this.#queue.waiting()).map(({ id }) => id).toSorted()).toEqual(waiting.toSorted());
@@ -195,10 +195,10 @@ test('after the period of a rate limit is shortened, permits of the old period n
   for (const per of ['10m', '1s']) {
     const stop = new AbortController();
     const queue = store.queue('mail', { rateLimit: { limit: 1, per } });
-    const working = queue.work(({ value }) => void started.push(value), { signal: stop.signal });
+    const workerRuns = queue.work(({ value }) => void started.push(value), { signal: stop.signal });
     await scene.world.clock.sleep(5 * SECOND);
     stop.abort();
-    await working;
+    await workerRuns;
   }
   expect(started).toEqual(['a', 'b', 'c']);
 });

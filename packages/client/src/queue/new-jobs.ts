@@ -1,4 +1,7 @@
-/** Builds the operations that store new jobs, in the storage layout that the queue's workers can read. */
+/**
+ * Builds the operations that store new jobs. During an upgrade, workers of an older version (legacy workers) may still
+ * run, so jobs are stored in whichever layout the queue's workers can read (see `legacy/format.ts`).
+ */
 import type { Condition, Operation } from '../store/operations.ts';
 import type { BasicStore, RequestOptions, Span } from '../store/types.ts';
 import { createJob, encodeName, formatJob, type JobEntry, type NewJob, putWaiting } from './entries.ts';
@@ -46,7 +49,7 @@ function isLegacy(job: QueuedJob, legacyUse: LegacyUse): boolean {
  */
 export function layoutConditions(jobs: readonly QueuedJob[], legacyUse: LegacyUse): Condition[] {
   const probes = new Map(jobs.filter((job) => !isLegacy(job, legacyUse)).flatMap((job) => layoutProbes(job).slice(0, 2)));
-  return [...probes].filter(([name]) => !legacyUse.has(name)).map(([, which]) => isEmpty(which));
+  return [...probes].filter(([name]) => !legacyUse.has(name)).map(([, keyOrSpan]) => isEmpty(keyOrSpan));
 }
 
 export async function readLegacyUse(
@@ -55,9 +58,9 @@ export async function readLegacyUse(
   requestOptions: RequestOptions,
 ): Promise<LegacyUse> {
   const probes = [...new Map(jobs.flatMap(layoutProbes))];
-  const reads = probes.map(([, which]) => getSome(which, { limit: 1, keysOnly: true }));
+  const reads = probes.map(([, keyOrSpan]) => getSome(keyOrSpan, { limit: 1, keysOnly: true }));
   const { read } = await store.txn([], reads, [], requestOptions);
-  return new Set(probes.filter((_, at) => read[at]?.count !== 0).map(([name]) => name));
+  return new Set(probes.filter((_, index) => read[index]?.count !== 0).map(([name]) => name));
 }
 
 /** The jobs of a group must be in the order of their sort keys. */
@@ -74,13 +77,13 @@ export function storeJobs(sortKeys: SortKeyGenerator, jobs: readonly QueuedJob[]
     operations.push(payload);
     entries.push({ keys, entry });
   }
-  for (const queue of Map.groupBy(entries, ({ keys }) => keys.name).values()) {
-    const { keys } = queue[0] as (typeof queue)[0];
+  for (const queueEntries of Map.groupBy(entries, ({ keys }) => keys.name).values()) {
+    const { keys } = queueEntries[0] as (typeof queueEntries)[0];
     operations.push(
       ...enqueue(
         keys,
         sortKeys,
-        queue.map(({ entry }) => entry),
+        queueEntries.map(({ entry }) => entry),
       ),
     );
   }
@@ -90,7 +93,7 @@ export function storeJobs(sortKeys: SortKeyGenerator, jobs: readonly QueuedJob[]
 /** Stores the entries of jobs that have no slot. A delayed job joins its group when it is due. */
 export function enqueue(keys: QueueKeys, sortKeys: SortKeyGenerator, entries: readonly JobEntry[]): Operation[] {
   const groups = Map.groupBy(entries, ({ group, sortKey }) => (parseDueMs(sortKey) > 0 ? undefined : group));
-  return [...groups].flatMap(([group, members]) =>
-    group === undefined ? members.map((entry) => putWaiting(keys, entry)) : joinGroup(keys, sortKeys, members),
+  return [...groups].flatMap(([group, groupEntries]) =>
+    group === undefined ? groupEntries.map((entry) => putWaiting(keys, entry)) : joinGroup(keys, sortKeys, groupEntries),
   );
 }

@@ -10,42 +10,45 @@ import { type JobEntry, parseEntry } from './entries.ts';
 import { PRIORITIES } from './keys.ts';
 import { formatTime } from './sort-keys.ts';
 
-const PAGE = 2_000;
+const PAGE_SIZE = 2_000;
 const MAX_PAGES = 25;
 const MAX_EXPEDITED = 512;
 /** Maximum expedited jobs per priority that need no group slot. Retries and ungrouped jobs count separately. */
 const MAX_PER_LANE = 128;
 
-/** Returns the group that a due job must join. A job that waited for a retry still has its slot, in either layout. */
+/**
+ * Returns the group that a due job must join, or undefined if there is none. A job that waited for a retry still holds
+ * its group slot (`isAdmitted`, or `turn` for a legacy job), and need not join again.
+ */
 export function groupToJoin({ group, isAdmitted, turn }: JobEntry): string | undefined {
   return isAdmitted || turn !== undefined ? undefined : group;
 }
 
 /** Returns the first overdue jobs of each group and each priority, those of high priority first. Each group stays in order (Q5). */
 export async function findExpedited({ context, keys, signal }: WorkerScope, nowMs: number): Promise<Entry[]> {
-  const fronts = new Map<string, { readonly rank: number; readonly max: number; readonly entries: Entry[] }>();
+  const buckets = new Map<string, { readonly rank: number; readonly max: number; readonly entries: Entry[] }>();
   const to = `${keys.delayed}${formatTime(Math.floor(nowMs) + 1)}`;
   let from = keys.delayed;
   for (let pages = 0; pages < MAX_PAGES; pages++) {
     const span = { from, to };
-    const page = await retryUntilAnswered(context, signal, () => context.store.range(span, { signal, limit: PAGE }));
+    const page = await retryUntilAnswered(context, signal, () => context.store.range(span, { signal, limit: PAGE_SIZE }));
     for (const stored of page.entries) {
       const entry = parseEntry(stored);
       const group = groupToJoin(entry);
       const rank = PRIORITIES.indexOf(entry.priority ?? 'normal');
       // These names cannot collide with a group, because an encoded group contains no slash.
       const name = group ?? `${rank}/${entry.group === undefined ? 'ungrouped' : 'retry'}`;
-      const front = fronts.get(name) ?? {
+      const bucket = buckets.get(name) ?? {
         rank,
         max: group === undefined ? MAX_PER_LANE : (entry.limit ?? 1),
         entries: [],
       };
-      fronts.set(name, front);
-      if (front.entries.length < front.max) front.entries.push(stored);
+      buckets.set(name, bucket);
+      if (bucket.entries.length < bucket.max) bucket.entries.push(stored);
     }
     if (!page.more) break;
     from = `${page.entries.at(-1)?.key}\0`;
   }
-  const byPriority = [...fronts.values()].sort((a, b) => a.rank - b.rank);
+  const byPriority = [...buckets.values()].sort((a, b) => a.rank - b.rank);
   return byPriority.flatMap(({ entries }) => entries).slice(0, MAX_EXPEDITED);
 }

@@ -37,9 +37,9 @@ export class JobPermits {
   #reservation: Reservation | null = null;
   #slice: Slice | null = null;
   /** Writes to a slice are sequential, or an earlier count could replace a later one. */
-  #recording = Promise.resolve();
+  #writeQueue = Promise.resolve();
   #isReserving = false;
-  #wanted = 0;
+  #wantedCount = 0;
 
   constructor(scope: WorkerScope, { limit, perMs }: QueueRate, onFailed: (error: unknown) => void) {
     this.#scope = scope;
@@ -61,11 +61,11 @@ export class JobPermits {
   /**
    * Returns how many of the wanted jobs may be claimed now. If none, `onReserved` is called once permits are reserved.
    */
-  acquire(wanted: number, onReserved: () => void): number {
-    this.#wanted = wanted;
+  acquire(wantedCount: number, onReserved: () => void): number {
+    this.#wantedCount = wantedCount;
     if (this.isExpired) this.settle(0);
     if (this.#reservation !== null) return this.#reservation.count;
-    if (wanted > 0 && !this.#isReserving) void this.#reserve().then(onReserved);
+    if (wantedCount > 0 && !this.#isReserving) void this.#reserve().then(onReserved);
     return 0;
   }
 
@@ -80,7 +80,7 @@ export class JobPermits {
     const { context } = this.#scope;
     if (used === 0) return revokeInBackground(context, reservation.lease);
     const newSlice: Slice = { reservation, used, lastUseMs: context.clock.monotonicMs() };
-    this.#recording = this.#recording.then(() => this.#record(newSlice));
+    this.#writeQueue = this.#writeQueue.then(() => this.#record(newSlice));
   }
 
   /** Records used permits. Never rejects: if a write fails, more permits count than were used, which is safe. */
@@ -112,9 +112,9 @@ export class JobPermits {
    */
   async #expire(slice: Slice): Promise<void> {
     const { context } = this.#scope;
-    const leftMs = (): number => slice.lastUseMs + this.#perMs - context.clock.monotonicMs();
-    while (leftMs() > 0 && !context.closing.aborted)
-      await context.clock.sleep(Math.ceil(leftMs()), context.closing, true);
+    const remainingMs = (): number => slice.lastUseMs + this.#perMs - context.clock.monotonicMs();
+    while (remainingMs() > 0 && !context.closing.aborted)
+      await context.clock.sleep(Math.ceil(remainingMs()), context.closing, true);
     if (!context.closing.aborted) revokeInBackground(context, slice.reservation.lease);
   }
 
@@ -122,7 +122,7 @@ export class JobPermits {
     const { signal } = this.#scope;
     this.#isReserving = true;
     try {
-      this.#reservation = await this.#limiter.reserve(() => Math.max(1, this.#wanted), signal);
+      this.#reservation = await this.#limiter.reserve(() => Math.max(1, this.#wantedCount), signal);
       if (signal.aborted) this.settle(0);
     } catch (error) {
       if (!signal.aborted) this.#onFailed(error);

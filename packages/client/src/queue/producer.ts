@@ -20,7 +20,7 @@ import { MAX_BATCH_BYTES, pack } from './transactions.ts';
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
-/** Errors with which a single job makes the server reject its whole batch. */
+/** Errors that one job can cause, but that fail the whole batch. */
 const SINGLE_JOB_ERRORS: readonly ErrorCode[] = ['TooLarge', 'PermissionDenied', 'Misused'];
 const MAX_BATCHES_IN_FLIGHT = 2;
 const MAX_BATCH_JOBS = 250;
@@ -91,10 +91,10 @@ export class Producer {
   }
 
   /** Like `add`, as part of a transaction. */
-  async addInTransaction(t: Transaction, { idKey, ...job }: AddRequest, signal: AbortSignal): Promise<boolean> {
-    const adds = this.#transactions.get(t) ?? { jobs: [], probed: new Set(), legacyUse: new Set() };
-    this.#transactions.set(t, adds);
-    if (idKey !== null && (await t.get(idKey)) !== null) return false;
+  async addInTransaction(transaction: Transaction, { idKey, ...job }: AddRequest, signal: AbortSignal): Promise<boolean> {
+    const adds = this.#transactions.get(transaction) ?? { jobs: [], probed: new Set(), legacyUse: new Set() };
+    this.#transactions.set(transaction, adds);
+    if (idKey !== null && (await transaction.get(idKey)) !== null) return false;
     const lease = idKey === null ? undefined : await this.#idLease.get(signal);
     const probes = layoutProbes(job).map(([name]) => name);
     if (!probes.every((name) => adds.probed.has(name))) {
@@ -104,13 +104,13 @@ export class Producer {
     if (idKey !== null) {
       // A concurrent add in the same transaction may have added this id meanwhile.
       if (adds.jobs.some(({ id, keys }) => id === job.id && keys.name === job.keys.name)) return false;
-      t.include({
+      transaction.include({
         ...(put(idKey, job.sortKey, { lease }) as Step),
         onLeaseLost: () => this.#idLease.invalidate(),
       } as Step);
     }
     adds.jobs.push(job);
-    t.include(this.#buildStep(adds));
+    transaction.include(this.#buildStep(adds));
     return true;
   }
 
@@ -142,8 +142,8 @@ export class Producer {
   }
 
   /**
-   * Gives a grouped job a new sort key at commit, so that it sorts after the jobs of every transaction that this one
-   * has read from (Q5).
+   * Gives a grouped job a new sort key at commit time, so that it sorts after the jobs of any transaction whose writes
+   * this one has read (Q5).
    */
   #assignCommitSortKey(job: QueuedJob): QueuedJob {
     const dueMs = parseDueMs(job.sortKey);
@@ -168,28 +168,29 @@ export class Producer {
    * Takes the next batch. Jobs that must wait for an earlier job are skipped, so that they do not end the batch early.
    */
   #takeBatch(): readonly PendingAdd[] {
-    // A job is sent only with or after the earlier ones of its group (Q5), and only after the earlier ones of its id.
-    const blocked = new Set([...this.#inFlight].flat().flatMap(({ job }) => [job.idKey, groupKey(job)]));
-    const compared = new Set<string | null>([null]);
+    // A job is never sent before an earlier job of its group (Q5), and only after earlier jobs with its id have been
+    // committed.
+    const blockedKeys = new Set([...this.#inFlight].flat().flatMap(({ job }) => [job.idKey, groupKey(job)]));
+    const comparedKeys = new Set<string | null>([null]);
     const batch = new Set<PendingAdd>();
     let bytes = 0;
     for (const pending of this.#pending.slice(0, MAX_SCANNED_ADDS)) {
       const { job } = pending;
       const group = groupKey(job);
-      const isBlocked = [job.idKey, group].some((name) => name !== null && blocked.has(name));
-      blocked.add(job.idKey);
+      const isBlocked = [job.idKey, group].some((name) => name !== null && blockedKeys.has(name));
+      blockedKeys.add(job.idKey);
       if (isBlocked) {
-        blocked.add(group);
+        blockedKeys.add(group);
         continue;
       }
-      compared.add(job.keys.root).add(job.idKey).add(group);
+      comparedKeys.add(job.keys.root).add(job.idKey).add(group);
       bytes += job.json.length + 4 * (job.id.length + (job.key?.length ?? 0) + job.keys.root.length);
-      const isFull = batch.size === MAX_BATCH_JOBS || compared.size > MAX_BATCH_CONDITIONS || bytes > MAX_BATCH_BYTES;
+      const isFull = batch.size === MAX_BATCH_JOBS || comparedKeys.size > MAX_BATCH_CONDITIONS || bytes > MAX_BATCH_BYTES;
       if (isFull && batch.size > 0) break;
       batch.add(pending);
     }
-    const scanned = this.#pending.splice(0, MAX_SCANNED_ADDS);
-    this.#pending.unshift(...scanned.filter((pending) => !batch.has(pending)));
+    const scannedAdds = this.#pending.splice(0, MAX_SCANNED_ADDS);
+    this.#pending.unshift(...scannedAdds.filter((pending) => !batch.has(pending)));
     return [...batch];
   }
 
@@ -256,10 +257,10 @@ export class Producer {
     replacement?: Replacement,
   ): Promise<ReadonlySet<string> | null> {
     const [first] = batch as readonly [AddRequest];
-    const ownId = batch.length === 1 && replacement === undefined ? first.idKey : null;
-    const markerKey = ownId ?? `${first.keys.adds}${this.#sortKeys.nextSuffix()}`;
-    const names = [...new Set([markerKey, ...(replacement === undefined ? batch.flatMap(({ idKey }) => idKey ?? []) : [])])];
-    const conditions = [...names.map((name) => key(name).isAbsent()), ...(replacement?.conditions ?? [])];
+    const soleIdKey = batch.length === 1 && replacement === undefined ? first.idKey : null;
+    const markerKey = soleIdKey ?? `${first.keys.adds}${this.#sortKeys.nextSuffix()}`;
+    const guardKeys = [...new Set([markerKey, ...(replacement === undefined ? batch.flatMap(({ idKey }) => idKey ?? []) : [])])];
+    const conditions = [...guardKeys.map((name) => key(name).isAbsent()), ...(replacement?.conditions ?? [])];
     let legacyUse: LegacyUse = new Set();
     for (;;) {
       const operations = [...storeJobs(this.#sortKeys, batch, legacyUse), ...(replacement?.operations ?? [])];
@@ -267,17 +268,17 @@ export class Producer {
         const lease = await this.#idLease.get(signal);
         for (const { idKey, sortKey } of batch) if (idKey !== null) operations.push(put(idKey, sortKey, { lease }));
       }
-      if (ownId === null) operations.push(put(markerKey, first.sortKey, { lease: await this.#addLease.get(signal) }));
+      if (soleIdKey === null) operations.push(put(markerKey, first.sortKey, { lease: await this.#addLease.get(signal) }));
       // etcd checks its quota only if a transaction has a top-level put, so the last operation, a put, is not nested.
       const success = [...pack(operations.slice(0, -1)), ...operations.slice(-1)];
-      const all = [...conditions, ...layoutConditions(batch, legacyUse)];
+      const allConditions = [...conditions, ...layoutConditions(batch, legacyUse)];
       try {
         const { succeeded, read } = await retryUntilAnswered(this.#context, signal, (limits) =>
           this.#context.store
             .txn(
-              all,
+              allConditions,
               success,
-              names.map((name) => get(name)),
+              guardKeys.map((name) => get(name)),
               limits,
             )
             .catch(onFailed),

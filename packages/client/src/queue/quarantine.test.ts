@@ -28,12 +28,12 @@ function connect() {
  * Partitions a worker after it has started these jobs. Then starts a second worker, whose jobs run for an hour unless
  * they are `short`.
  */
-async function loseWorker(rescued: readonly string[]) {
-  const [lost, { queue }] = [connect(), connect()];
-  await queue.addAll(rescued.map((value) => ({ value })));
-  void lost.queue.work(() => new Promise(() => undefined), { concurrency: 10, attempts: 2, ttl: '2s' });
+async function loseWorker(rescuedValues: readonly string[]) {
+  const [doomedWorker, { queue }] = [connect(), connect()];
+  await queue.addAll(rescuedValues.map((value) => ({ value })));
+  void doomedWorker.queue.work(() => new Promise(() => undefined), { concurrency: 10, attempts: 2, ttl: '2s' });
   await clock.sleep(SECOND);
-  lost.member.cut();
+  doomedWorker.member.cut();
   const started: string[] = [];
   await queue.add('long');
   void queue.work(({ value }) => clock.sleep(started.push(value) && value === 'short' ? 0 : HOUR), {
@@ -45,10 +45,10 @@ async function loseWorker(rescued: readonly string[]) {
 
 test('the last attempt of a rescued job neither waits for a long job nor holds up others (Q8)', async () => {
   const { queue, started } = await loseWorker(['rescued']);
-  for (let at = 0; at < 5; at++) {
+  for (let round = 0; round < 5; round++) {
     await queue.add('short');
     await clock.sleep(2 * SECOND);
-    expect(started.filter((value) => value === 'short')).toHaveLength(at + 1);
+    expect(started.filter((value) => value === 'short')).toHaveLength(round + 1);
   }
   expect(started).toContain('rescued');
 });

@@ -1,7 +1,7 @@
 /**
- * Quarantines poison jobs. A job whose worker died may have caused the crash. If the job crashes another worker on its
- * last attempt, that worker's other jobs are charged an attempt too. The last attempt therefore never shares a worker
- * with another crashed job, and runs alone if that delays other jobs only briefly (Q8).
+ * Quarantines poison jobs. A job whose worker died may have caused the crash. If it crashes another worker on its last
+ * attempt, that worker's other jobs each lose an attempt too. The last attempt therefore never shares a worker with
+ * another crashed job, and runs alone if that delays other jobs only briefly (Q8 in SPEC.md).
  */
 import type { JobEntry } from './entries.ts';
 import type { Candidate } from './ready-index.ts';
@@ -35,12 +35,12 @@ export function applyQuarantine(
 ): QuarantineDecision {
   const hasCrashed = ({ crashes = 0 }: JobEntry): boolean => crashes > 0;
   const isExcluded = held.some(needsQuarantine) ? hasCrashed : needsQuarantine;
-  const others = lanes.map((lane) => lane.filter(({ entry }) => !isExcluded(entry)));
-  const first = lanes.find((lane) => lane.length > 0)?.find(({ entry }) => needsQuarantine(entry));
-  if (first === undefined || held.some(hasCrashed)) return { lanes: others, retryInMs: Number.POSITIVE_INFINITY };
+  const allowedLanes = lanes.map((lane) => lane.filter(({ entry }) => !isExcluded(entry)));
+  const quarantinedJob = lanes.find((lane) => lane.length > 0)?.find(({ entry }) => needsQuarantine(entry));
+  if (quarantinedJob === undefined || held.some(hasCrashed)) return { lanes: allowedLanes, retryInMs: Number.POSITIVE_INFINITY };
   // The worker of rank 0 drains its jobs to make room. The others wait longer, and take over if it cannot claim the
   // job.
-  const waitMs = held.length === 0 ? 0 : first.seenMs + (rank === 0 ? 1 : 2) * QUARANTINE_MS - nowMs;
-  if (waitMs > 0) return { lanes: rank === 0 ? [] : others, retryInMs: waitMs };
-  return { ...(hasFreeSlot ? { alone: first } : {}), lanes: [], retryInMs: Number.POSITIVE_INFINITY };
+  const waitMs = held.length === 0 ? 0 : quarantinedJob.seenMs + (rank === 0 ? 1 : 2) * QUARANTINE_MS - nowMs;
+  if (waitMs > 0) return { lanes: rank === 0 ? [] : allowedLanes, retryInMs: waitMs };
+  return { ...(hasFreeSlot ? { alone: quarantinedJob } : {}), lanes: [], retryInMs: Number.POSITIVE_INFINITY };
 }

@@ -78,10 +78,10 @@ class StoredQueue<T> implements Queue<T> {
     });
   }
 
-  async #add(json: string, given: AddOptions): ReturnType<Queue<T>['add']> {
+  async #add(json: string, rawOptions: AddOptions): ReturnType<Queue<T>['add']> {
     const options = checkOptions(
       'add',
-      given,
+      rawOptions,
       ['id', 'key', 'concurrency', 'priority', 'after', 'transaction', 'signal', 'timeout'],
       {
         replace: is('boolean'),
@@ -137,12 +137,12 @@ class StoredQueue<T> implements Queue<T> {
       throw wrongArgument('The first argument of addAll', jobs, 'an iterable of jobs', usage);
     }
     checkOptions('addAll', options, ['signal']);
-    const adding: Promise<{ readonly isNew: boolean }>[] = [];
-    let sent = 0;
+    const pendingAdds: Promise<{ readonly isNew: boolean }>[] = [];
+    let sentCount = 0;
     let added = 0;
     let lengthInFlight = 0;
-    const wait = async (): Promise<void> => {
-      if ((await adding.shift())?.isNew === true) added++;
+    const awaitOldestAdd = async (): Promise<void> => {
+      if ((await pendingAdds.shift())?.isNew === true) added++;
     };
     try {
       for await (const job of jobs) {
@@ -152,7 +152,7 @@ class StoredQueue<T> implements Queue<T> {
         // Replacements are not batched, so a replacement with a key is sent alone to preserve the order of its group.
         const maxInFlight =
           jobOptions.replace !== true ? MAX_ADDS_IN_FLIGHT : jobOptions.key === undefined ? MAX_REPLACEMENTS_IN_FLIGHT : 1;
-        while (adding.length >= maxInFlight) await wait();
+        while (pendingAdds.length >= maxInFlight) await awaitOldestAdd();
         const json = toJson(value);
         lengthInFlight += json.length;
         const pendingAdd = this.#add(json, jobOptions).finally(() => {
@@ -160,23 +160,23 @@ class StoredQueue<T> implements Queue<T> {
         });
         // Avoid an unhandled rejection. The error is thrown later, when the adds are awaited in order.
         pendingAdd.catch(() => undefined);
-        adding.push(pendingAdd);
-        span?.setJobCount(++sent);
-        while (adding.length >= maxInFlight || lengthInFlight > MAX_LENGTH_IN_FLIGHT) await wait();
+        pendingAdds.push(pendingAdd);
+        span?.setJobCount(++sentCount);
+        while (pendingAdds.length >= maxInFlight || lengthInFlight > MAX_LENGTH_IN_FLIGHT) await awaitOldestAdd();
       }
-      while (adding.length > 0) await wait();
+      while (pendingAdds.length > 0) await awaitOldestAdd();
       return added;
     } catch (error) {
-      await Promise.allSettled(adding);
+      await Promise.allSettled(pendingAdds);
       if (!(error instanceof ClientError)) throw error;
       const text = `${error.message} Other jobs may have been added. With ids, all can safely be added again.`;
       throw new ClientError(error.code, 'unknown', text, { cause: error });
     }
   }
 
-  async work(handler: Parameters<Queue<T>['work']>[0], given: WorkOptions<T> = {}): Promise<void> {
+  async work(handler: Parameters<Queue<T>['work']>[0], rawOptions: WorkOptions<T> = {}): Promise<void> {
     checkFunction(handler, 'The argument of work');
-    const options = checkOptions('work', given, [
+    const options = checkOptions('work', rawOptions, [
       'signal',
       'concurrency',
       'attempts',
@@ -195,58 +195,58 @@ class StoredQueue<T> implements Queue<T> {
   }
 
   async status(): ReturnType<Queue<T>['status']> {
-    return (await this.#control()).status();
+    return (await this.#loadControl()).status();
   }
 
   async waiting(...input: Parameters<Queue<T>['waiting']>): ReturnType<Queue<T>['waiting']> {
-    return (await this.#control()).waiting(...input);
+    return (await this.#loadControl()).waiting(...input);
   }
 
   async running(): ReturnType<Queue<T>['running']> {
-    return (await this.#control()).running();
+    return (await this.#loadControl()).running();
   }
 
   async failed(...input: Parameters<Queue<T>['failed']>): ReturnType<Queue<T>['failed']> {
-    return (await this.#control()).failed(...input);
+    return (await this.#loadControl()).failed(...input);
   }
 
   async get(id: string): ReturnType<Queue<T>['get']> {
-    return (await this.#control()).get(id);
+    return (await this.#loadControl()).get(id);
   }
 
   async cancel(...input: Parameters<Queue<T>['cancel']>): Promise<boolean> {
-    return (await this.#control()).cancel(...input);
+    return (await this.#loadControl()).cancel(...input);
   }
 
   async reschedule(...input: Parameters<Queue<T>['reschedule']>): Promise<boolean> {
-    return (await this.#control()).reschedule(...input);
+    return (await this.#loadControl()).reschedule(...input);
   }
 
   async pause(): Promise<void> {
-    return (await this.#control()).pause();
+    return (await this.#loadControl()).pause();
   }
 
   async resume(): Promise<void> {
-    return (await this.#control()).resume();
+    return (await this.#loadControl()).resume();
   }
 
   async retry(id: string): Promise<boolean> {
-    return (await this.#control()).retry(id);
+    return (await this.#loadControl()).retry(id);
   }
 
   async discard(id: string): Promise<boolean> {
-    return (await this.#control()).discard(id);
+    return (await this.#loadControl()).discard(id);
   }
 
   async retryAll(...input: Parameters<Queue<T>['retryAll']>): Promise<number> {
-    return (await this.#control()).retryAll(...input);
+    return (await this.#loadControl()).retryAll(...input);
   }
 
   async discardAll(...input: Parameters<Queue<T>['discardAll']>): Promise<number> {
-    return (await this.#control()).discardAll(...input);
+    return (await this.#loadControl()).discardAll(...input);
   }
 
-  async #control(): Promise<QueueControl<T>> {
+  async #loadControl(): Promise<QueueControl<T>> {
     const { QueueControl } = await import('./control.ts');
     const { context, sortKeys } = this.#queues;
     return new QueueControl<T>(context, this.#keys, sortKeys);

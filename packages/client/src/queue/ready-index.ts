@@ -17,9 +17,9 @@ const MAX_LIVE_ENTRIES = 600;
 /** How long a page is used while this worker claims nothing from it. */
 const PAGE_TTL_MS = 50;
 /**
- * A page starts at the previous front of its lane, and at least this far in the past, because stores are slow to skip
- * tombstones. Requeued jobs and jobs from producers with slow clocks can sort earlier, so the whole index is also read
- * periodically, and always before the worker goes idle (Q8).
+ * A page starts where its lane (the ready jobs of one priority) began at the last read, but at least this far in the
+ * past, because stores are slow to skip tombstones. Requeued jobs and jobs from producers with slow clocks can sort
+ * earlier than that, so the whole index is also read periodically, and always before the worker goes idle (Q8).
  */
 const FLOOR_MARGIN_MS = 1_000;
 const MIN_FULL_READ_INTERVAL_MS = 500;
@@ -70,10 +70,10 @@ export class ReadyIndex {
    * completely.
    */
   lanes(): readonly (readonly Candidate[])[] {
-    const all = [...this.#candidates.values()].sort((a, b) => (a.key < b.key ? -1 : 1));
+    const sortedCandidates = [...this.#candidates.values()].sort((a, b) => (a.key < b.key ? -1 : 1));
     const firstIncompleteLane = this.#lanes.findIndex(({ hasMore }) => hasMore);
-    const known = firstIncompleteLane < 0 ? PRIORITIES : PRIORITIES.slice(0, firstIncompleteLane + 1);
-    return known.map((priority) => all.filter(({ entry }) => (entry.priority ?? 'normal') === priority));
+    const previous = firstIncompleteLane < 0 ? PRIORITIES : PRIORITIES.slice(0, firstIncompleteLane + 1);
+    return previous.map((priority) => sortedCandidates.filter(({ entry }) => (entry.priority ?? 'normal') === priority));
   }
 
   /** Ensures that the view is fresh, and holds about `size` entries if that many jobs are ready. */
@@ -81,8 +81,8 @@ export class ReadyIndex {
     const { clock } = this.#scope.context;
     if (this.isLive || clock.monotonicMs() < this.#pageExpiresMs) return;
     // Quarantined jobs may stay at the front for a long time, and must not hide the other jobs.
-    const blocked = [...this.#candidates.values()].filter(({ entry }) => entry.crashes !== undefined).length;
-    const limit = Math.min(MAX_PAGE, Math.max(MIN_PAGE, Math.ceil(size))) + blocked;
+    const quarantinedCount = [...this.#candidates.values()].filter(({ entry }) => entry.crashes !== undefined).length;
+    const limit = Math.min(MAX_PAGE, Math.max(MIN_PAGE, Math.ceil(size))) + quarantinedCount;
     const isFullyRead = (): boolean => !this.#lanes.some(({ hasMore }) => hasMore);
     if (clock.monotonicMs() < this.#nextFullReadMs) {
       await this.#read(limit, false);
@@ -125,29 +125,29 @@ export class ReadyIndex {
   async #read(limit: number, isFull: boolean): Promise<number> {
     const { context, signal } = this.#scope;
     const firstIncompleteLane = this.#lanes.findIndex(({ hasMore }) => hasMore);
-    const requests = this.#lanes.map(({ cursor, floorMs }, at) => ({
+    const requests = this.#lanes.map(({ cursor, floorMs }, index) => ({
       cursor,
-      limit: firstIncompleteLane >= 0 && at > firstIncompleteLane ? 1 : limit,
+      limit: firstIncompleteLane >= 0 && index > firstIncompleteLane ? 1 : limit,
       fromMs: isFull ? undefined : floorMs,
     }));
     const pages = await readPages(context, signal, requests);
     const previous = this.#candidates;
     this.#candidates = new Map();
     const nowMs = context.clock.wallMs();
-    for (const [at, lane] of this.#lanes.entries()) {
-      const { entries, more } = pages[at] as RangeResult;
+    for (const [index, lane] of this.#lanes.entries()) {
+      const { entries, more } = pages[index] as RangeResult;
       const frontMs = entries[0] === undefined ? nowMs : parseTimestamp(extractSortKey(entries[0].key));
       lane.floorMs = Math.min(frontMs, nowMs - FLOOR_MARGIN_MS);
       lane.hasMore = more;
-      for (const stored of entries) this.#set(stored, previous.get(stored.key));
+      for (const stored of entries) this.#upsert(stored, previous.get(stored.key));
     }
     this.#pageExpiresMs = context.clock.monotonicMs() + PAGE_TTL_MS;
     return pages[0]?.revision ?? 0;
   }
 
-  #set(stored: Entry, known?: Candidate): void {
+  #upsert(stored: Entry, previous?: Candidate): void {
     const { key, revision } = stored;
-    if (known?.revision === revision) this.#candidates.set(key, known);
+    if (previous?.revision === revision) this.#candidates.set(key, previous);
     else {
       const seenMs = this.#scope.context.clock.monotonicMs();
       this.#candidates.set(key, { key, revision, entry: parseEntry(stored), seenMs });
@@ -181,7 +181,7 @@ export class ReadyIndex {
   }
 
   #apply(change: Change): void {
-    if (change.type === 'put') this.#set(change.entry);
+    if (change.type === 'put') this.#upsert(change.entry);
     // A late event must not remove an entry that `insert` added since.
     else if ((this.#candidates.get(change.key)?.revision ?? 0) < change.revision) this.#candidates.delete(change.key);
   }

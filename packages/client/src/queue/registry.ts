@@ -32,9 +32,7 @@ export interface RegistryListener {
   onFailed(error: unknown): void;
 }
 
-/**
- * The registration of one incarnation of a worker. If its lease is lost, the worker registers again under a new name.
- */
+/** One registration of a worker. If its lease is lost, the worker registers again under a new name. */
 export class Registration {
   readonly name: string;
   readonly lease: Lease;
@@ -112,11 +110,11 @@ export class Registration {
     const onState: OnState = (state, revision, changed) => {
       this.#state = state;
       if (!state.has(ownKey) && revision >= this.held.token) this.held.onDeleted();
-      const active = [...state.values()].filter(
+      const activeWorkers = [...state.values()].filter(
         (entry) => entry.key.startsWith(workers) && keys.isRegistration(entry.key) && entry.bytes.length === 0,
       );
-      this.rank = active.filter((entry) => entry.key < ownKey).length;
-      this.size = Math.max(active.length, this.rank + 1);
+      this.rank = activeWorkers.filter((entry) => entry.key < ownKey).length;
+      this.size = Math.max(activeWorkers.length, this.rank + 1);
       if (changed?.some((name) => keys.isRegistration(name) && !state.has(name)) ?? true) listener.onDeparture();
       if (changed?.includes(paused) ?? true) listener.onResumed();
       listener.onChange();

@@ -18,7 +18,7 @@ export class Replacements {
   readonly #sortKeys: SortKeyGenerator;
   readonly #producer: Producer;
   /** The last call for each id and group. */
-  readonly #last = new Map<string, PendingReplacement>();
+  readonly #lastCalls = new Map<string, PendingReplacement>();
 
   constructor(context: RecipeContext, sortKeys: SortKeyGenerator, producer: Producer) {
     this.#context = context;
@@ -33,23 +33,23 @@ export class Replacements {
    */
   async run(job: AddRequest, signal: AbortSignal, mayCoalesce: boolean): Promise<boolean> {
     const names = [job.idKey, groupKey(job)].filter((name) => name !== null);
-    const earlier = names.map((name) => this.#last.get(name));
-    const [last] = earlier;
-    if (mayCoalesce && last?.isOpen === true && last.job.key === job.key && earlier.every((other) => other === last)) {
-      last.job = job;
-      await last.isNew;
+    const earlierCalls = names.map((name) => this.#lastCalls.get(name));
+    const [lastCall] = earlierCalls;
+    if (mayCoalesce && lastCall?.isOpen === true && lastCall.job.key === job.key && earlierCalls.every((other) => other === lastCall)) {
+      lastCall.job = job;
+      await lastCall.isNew;
       return false;
     }
-    const isNew = Promise.allSettled(earlier.flatMap((other) => other?.isNew ?? [])).then(() => {
+    const isNew = Promise.allSettled(earlierCalls.flatMap((other) => other?.isNew ?? [])).then(() => {
       pending.isOpen = false;
       return this.#replace(pending.job, signal);
     });
     const pending: PendingReplacement = { job, isOpen: mayCoalesce, isNew };
-    for (const name of names) this.#last.set(name, pending);
-    const settled = isNew.finally(() => {
-      for (const name of names) if (this.#last.get(name) === pending) this.#last.delete(name);
+    for (const name of names) this.#lastCalls.set(name, pending);
+    const result = isNew.finally(() => {
+      for (const name of names) if (this.#lastCalls.get(name) === pending) this.#lastCalls.delete(name);
     });
-    return unlessAborted(settled, signal);
+    return unlessAborted(result, signal);
   }
 
   async #replace(job: AddRequest, signal: AbortSignal): Promise<boolean> {
@@ -57,7 +57,8 @@ export class Replacements {
     const control = new QueueControl(context, job.keys, this.#sortKeys);
     const idKey = job.idKey as string;
     for (;;) {
-      // Every add of the id writes its dedup key, so two calls cannot both find that nothing waits.
+      // Every add with this id writes its dedup key, and the commit requires that key to be unchanged. So two
+      // concurrent calls cannot both conclude that no job is waiting.
       const { entry } = await retryUntilAnswered(context, signal, () => context.store.get(idKey, { signal }));
       const { waiting } = await retryUntilAnswered(context, signal, () =>
         unlessAborted(control.find(job.id, false), signal),

@@ -11,12 +11,14 @@ import { chunk, getSome, pack, readAtomically } from './transactions.ts';
 
 const LISTS_IN_FLIGHT = 16;
 
-/** The parts of a rescue that differ between the current storage layout and the second legacy layout. */
+/**
+ * The parts of a rescue that differ between the current storage layout and the previous one (see `legacy/format.ts`).
+ */
 interface ClaimLayout {
   readonly lists: string;
   readonly workers: string;
-  /** Builds the operations that requeue a claim list. `found` holds the list and the keys below it. */
-  readonly requeueAll: (found: RangeResult) => Promise<readonly Operation[]>;
+  /** Builds the operations that requeue a claim list, given the list and the keys below it. */
+  readonly requeueAll: (listRange: RangeResult) => Promise<readonly Operation[]>;
 }
 
 /** Returns the alarm to ring when a worker has left. */
@@ -24,7 +26,7 @@ export function startRescuer(scope: WorkerScope): Alarm {
   const { claims, workers, legacy } = scope.keys;
   const layouts: readonly ClaimLayout[] = [
     { lists: claims, workers, requeueAll: async ({ entries }) => requeueClaims(scope, entries) },
-    { lists: legacy.claims, workers: legacy.workers, requeueAll: (found) => requeueLegacyClaims(scope, found) },
+    { lists: legacy.claims, workers: legacy.workers, requeueAll: (listRange) => requeueLegacyClaims(scope, listRange) },
   ];
   return startDuty(scope, async () => {
     const { context, signal } = scope;
@@ -33,38 +35,38 @@ export function startRescuer(scope: WorkerScope): Alarm {
     );
     const read = await readAtomically(context, signal, reads);
     const names = read.flatMap(({ entries }) => entries.map((entry) => entry.key));
-    const existing = new Set(names);
+    const existingKeys = new Set(names);
     const orphans = layouts.flatMap((layout) =>
       names
         .filter((name) => name.startsWith(layout.lists) && name.endsWith('/'))
-        .filter((list) => !existing.has(`${layout.workers}${parseWorkerName(layout.lists, list)}`))
+        .filter((list) => !existingKeys.has(`${layout.workers}${parseWorkerName(layout.lists, list)}`))
         .map((list) => ({ layout, list })),
     );
-    for (const part of chunk(orphans, LISTS_IN_FLIGHT)) {
-      await Promise.all(part.map(({ layout, list }) => rescue(scope, layout, list)));
+    for (const batch of chunk(orphans, LISTS_IN_FLIGHT)) {
+      await Promise.all(batch.map(({ layout, list }) => rescue(scope, layout, list)));
     }
     return orphans.length === 0 ? Number.POSITIVE_INFINITY : 'again';
   });
 }
 
 async function rescue({ context, signal }: WorkerScope, layout: ClaimLayout, prefix: string): Promise<void> {
-  const found = await retryUntilAnswered(context, signal, () => context.store.range({ prefix }, { signal }));
-  const [list] = found.entries;
+  const listRange = await retryUntilAnswered(context, signal, () => context.store.range({ prefix }, { signal }));
+  const [list] = listRange.entries;
   if (list?.key !== prefix) return;
   const conditions = [
     key(`${layout.workers}${parseWorkerName(layout.lists, prefix)}`).isAbsent(),
     createdAt(prefix, list.createRevision),
     // A legacy worker can still mark a job as finished, and that job must not run again.
-    unchangedSince({ prefix }, found.revision),
+    unchangedSince({ prefix }, listRange.revision),
   ];
-  const operations = pack([del({ prefix }), ...(await layout.requeueAll(found))]);
+  const operations = pack([del({ prefix }), ...(await layout.requeueAll(listRange))]);
   await retryUntilAnswered(context, signal, (limits) => context.store.txn(conditions, operations, [], limits));
 }
 
 function requeueClaims({ keys, sortKeys }: WorkerScope, stored: readonly Entry[]): Operation[] {
   return parseOpenClaims(stored).map(({ entry, hasStarted }) => {
     const { attempt = 0, crashes = 0 } = entry;
-    const charged = hasStarted ? { attempt: attempt + 1, crashes: crashes + 1 } : {};
-    return requeue(keys, sortKeys, entry, { ...entry, ...charged, isSuspect: true });
+    const counters = hasStarted ? { attempt: attempt + 1, crashes: crashes + 1 } : {};
+    return requeue(keys, sortKeys, entry, { ...entry, ...counters, isSuspect: true });
   });
 }

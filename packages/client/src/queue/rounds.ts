@@ -1,7 +1,7 @@
 /**
- * All writes of one incarnation of a worker. A *round* is one transaction that acknowledges the jobs that ended and claims the
- * next ones. Rounds are sequential and numbered, so each commits at most once however often it is retried, and none commits after
- * the registration is gone.
+ * Performs all writes of a worker while it has one registration. A *round* is one transaction that acknowledges the
+ * jobs that ended and claims the next ones. Rounds are sequential and numbered, so each commits at most once however
+ * often it is retried, and none commits after the registration is gone.
  */
 
 import { retryUntilAnswered } from '../recipes/shared/context.ts';
@@ -82,23 +82,23 @@ export class Rounds {
     if (isStopping && !this.#hasReportedStop) operations.push(put(`${keys.workers}${name}`, STOPPING, { lease }));
     const listKey = `${keys.claims}${name}/${this.#roundNumber.toString(36)}/`;
     if (candidates.length > 0) operations.push(this.#claim(listKey, candidates));
-    let created: readonly Entry[] | null = null;
-    while (created === null) {
+    let createdEntries: readonly Entry[] | null = null;
+    while (createdEntries === null) {
       const [deadLetters, acknowledgements] = await Promise.all([this.#deadLetter(acks), this.#acknowledge(acks)]);
-      const all = [...deadLetters.operations, ...acknowledgements, ...operations];
-      created = await this.#send(deadLetters.conditions, all, listKey);
+      const allOperations = [...deadLetters.operations, ...acknowledgements, ...operations];
+      createdEntries = await this.#send(deadLetters.conditions, allOperations, listKey);
     }
-    const [stored, ...markers] = created;
+    const [stored, ...markers] = createdEntries;
     this.#hasReportedStop ||= isStopping;
     for (const { claim } of acks) claim.list.open--;
     if (stored === undefined) return [];
-    const missed = new Set(markers.map((marker) => marker.key));
-    const open = candidates.length - missed.size;
+    const missedMarkers = new Set(markers.map((marker) => marker.key));
+    const open = candidates.length - missedMarkers.size;
     const list: ClaimList = { key: listKey, createRevision: stored.createRevision, registration, open };
     if (open === 0) this.#emptyLists.push(listKey);
     return candidates
       .map(({ entry, isAnnounced }, position) => ({ list, position, entry, isAnnounced }))
-      .filter(({ position }) => !missed.has(markerKey(listKey, position)));
+      .filter(({ position }) => !missedMarkers.has(markerKey(listKey, position)));
   }
 
   get hasGarbage(): boolean {
@@ -113,7 +113,7 @@ export class Rounds {
       if (subset.length === 0) return new Map();
       const reads = subset.map(({ entry }) => get(`${folder}${entry.job}`));
       const read = await readAtomically(context, signal, reads);
-      return new Map(subset.map((claim, at) => [claim, read[at]?.entries[0]]));
+      return new Map(subset.map((claim, index) => [claim, read[index]?.entries[0]]));
     };
     const [payloads, errors] = await Promise.all([
       readAll(keys.data, claims),
@@ -155,10 +155,10 @@ export class Rounds {
     const signal = registration.held.leaseLost;
     const reads = failed.map((each) => getSome(each.key, { keysOnly: true }));
     const read = await readAtomically(context, signal, reads);
-    const free = new Set(failed.filter((_, at) => read[at]?.count === 0).map((each) => each.key));
-    const conditions = [...free].map((name) => key(name).isAbsent());
+    const unusedKeys = new Set(failed.filter((_, index) => read[index]?.count === 0).map((each) => each.key));
+    const conditions = [...unusedKeys].map((name) => key(name).isAbsent());
     const operations = failed.map(({ claim, key: name, record }) =>
-      when([exists(keys, claim.entry)], [put(free.delete(name) ? name : `${name}#${sortKeys.nextSuffix()}`, record)]),
+      when([exists(keys, claim.entry)], [put(unusedKeys.delete(name) ? name : `${name}#${sortKeys.nextSuffix()}`, record)]),
     );
     return { conditions, operations };
   }
@@ -167,10 +167,10 @@ export class Rounds {
     const { keys, sortKeys, registration } = this.#scope;
     const operations = this.#emptyLists.map((prefix) => del({ prefix }));
     const released: WakeUp[] = [];
-    for (const [list, ended] of Map.groupBy(acks, ({ claim }) => claim.list)) {
-      const isLast = ended.length === list.open;
+    for (const [list, listAcks] of Map.groupBy(acks, ({ claim }) => claim.list)) {
+      const isLast = listAcks.length === list.open;
       if (isLast) operations.push(del({ prefix: list.key }));
-      for (const { claim, outcome } of ended) {
+      for (const { claim, outcome } of listAcks) {
         const { entry, position } = claim;
         const cancellation = cancellationKey(keys, list.key, position);
         if (registration.has(cancellation)) operations.push(del(cancellation));
@@ -190,11 +190,11 @@ export class Rounds {
   }
 
   /**
-   * Resolves with the round's claim list and its markers, if it created one, or with null if a condition in `extra` is
-   * false.
+   * Resolves with the round's claim list (see `claims.ts`) and its markers, if it created one, or with null if one of
+   * `extraConditions` is false.
    */
   async #send(
-    extra: readonly Condition[],
+    extraConditions: readonly Condition[],
     operations: readonly Operation[],
     listKey: string,
   ): Promise<readonly Entry[] | null> {
@@ -202,7 +202,7 @@ export class Rounds {
     const { held, lease } = registration;
     const name = `${keys.rounds}${registration.name}`;
     const next = String(this.#roundNumber + 1);
-    const conditions = [held.held, key(name).is(String(this.#roundNumber)), ...extra];
+    const conditions = [held.held, key(name).is(String(this.#roundNumber)), ...extraConditions];
     const success = [put(name, next, { lease }), ...pack(operations)];
     const failure = [
       get(name),
@@ -214,13 +214,13 @@ export class Rounds {
         context.store.txn(conditions, success, failure, limits),
       );
       // An earlier attempt may have committed, and only its response was lost.
-      const [number, registered] = read.map(({ entries }) => entries[0]);
-      if (succeeded || (number?.text === next && registered !== undefined)) {
+      const [roundEntry, registrationEntry] = read.map(({ entries }) => entries[0]);
+      if (succeeded || (roundEntry?.text === next && registrationEntry !== undefined)) {
         this.#roundNumber++;
         this.#emptyLists.length = 0;
         return read.slice(succeeded ? 0 : 2).flatMap(({ entries }) => entries);
       }
-      if (number?.text === String(this.#roundNumber) && registered?.createRevision === held.token) return null;
+      if (roundEntry?.text === String(this.#roundNumber) && registrationEntry?.createRevision === held.token) return null;
     } catch (error) {
       if (!(error instanceof ClientError && error.code === 'LeaseLost')) throw error;
     }

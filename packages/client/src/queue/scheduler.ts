@@ -1,4 +1,6 @@
-/** Promotes delayed jobs when they are due, and handles the wake-ups of groups. */
+/**
+ * Promotes delayed jobs when they are due, and handles wake-ups: keys that ask for more jobs of a group to be admitted.
+ */
 
 import { retryUntilAnswered } from '../recipes/shared/context.ts';
 import { del, type Operation } from '../store/operations.ts';
@@ -61,12 +63,12 @@ class Scheduler {
     if (delayed.length + wakeUps.length === 0) {
       return Math.min(toMs, ...pages.flatMap(({ entries }) => entries.map(dueMs))) - nowMs;
     }
-    const committed = await Promise.all([
+    const commitResults = await Promise.all([
       delayed.length > 0 && this.#consume(delayed, this.#promote(delayed)),
       wakeUps.length > 0 && this.#handleWakeUps(wakeUps),
     ]);
-    // Another worker committed first, so wait for the standby delay again.
-    if (!committed.includes(true)) return 0;
+    // Another worker committed first, so this worker yields again for its standby delay (see `duty.ts`).
+    if (!commitResults.includes(true)) return 0;
     if (delayed.length === MAX_DELAYED) await this.#expedite();
     return 'again';
   }
@@ -75,16 +77,16 @@ class Scheduler {
     const { clock } = this.#scope.context;
     const startedMs = clock.monotonicMs();
     if (startedMs < this.#nextScanMs) return;
-    const expedited = await findExpedited(this.#scope, clock.wallMs());
+    const expeditedJobs = await findExpedited(this.#scope, clock.wallMs());
     const pauseMs = Math.max(MIN_SCAN_PAUSE_MS, 2 * (clock.monotonicMs() - startedMs));
     // Stop at a conflict, or later jobs could overtake an earlier job of their group.
-    for (const batch of chunk(expedited, MAX_DELAYED)) if (!(await this.#consume(batch, this.#promote(batch)))) break;
+    for (const batch of chunk(expeditedJobs, MAX_DELAYED)) if (!(await this.#consume(batch, this.#promote(batch)))) break;
     this.#nextScanMs = clock.monotonicMs() + pauseMs;
   }
 
-  #promote(due: readonly Entry[]): Operation[] {
+  #promote(dueEntries: readonly Entry[]): Operation[] {
     const { keys, sortKeys } = this.#scope;
-    const groups = Map.groupBy(due.map(parseEntry), groupToJoin);
+    const groups = Map.groupBy(dueEntries.map(parseEntry), groupToJoin);
     return [...groups].flatMap(([group, entries]) =>
       group === undefined
         ? entries.map((entry) => putEntry(keys.lane(entry.priority), entry))
@@ -92,20 +94,20 @@ class Scheduler {
     );
   }
 
-  async #handleWakeUps(stored: readonly Entry[]): Promise<boolean> {
-    const wakeUps = stored.flatMap((entry) => {
+  async #handleWakeUps(triggerEntries: readonly Entry[]): Promise<boolean> {
+    const wakeUps = triggerEntries.flatMap((entry) => {
       const { group, released = 0 } = parseObject<WakeUp>(entry) ?? {};
       return group === undefined ? [] : [{ group, released }];
     });
-    return this.#consume(stored, await this.#admission.prepare(wakeUps, this.#scope.signal, MAX_GROUP_LIMIT));
+    return this.#consume(triggerEntries, await this.#admission.prepare(wakeUps, this.#scope.signal, MAX_GROUP_LIMIT));
   }
 
   /** Commits the operations at most once, because the same transaction deletes the keys that triggered them. */
-  async #consume(stored: readonly Entry[], operations: readonly Operation[]): Promise<boolean> {
+  async #consume(triggerEntries: readonly Entry[], operations: readonly Operation[]): Promise<boolean> {
     const { context, signal } = this.#scope;
-    const conditions = stored.map((entry) => isUnchanged(entry.key, entry));
-    const all = pack([...stored.map((entry) => del(entry.key)), ...operations]);
-    return (await retryUntilAnswered(context, signal, (limits) => context.store.txn(conditions, all, [], limits)))
+    const conditions = triggerEntries.map((entry) => isUnchanged(entry.key, entry));
+    const allOperations = pack([...triggerEntries.map((entry) => del(entry.key)), ...operations]);
+    return (await retryUntilAnswered(context, signal, (limits) => context.store.txn(conditions, allOperations, [], limits)))
       .succeeded;
   }
 }

@@ -1,6 +1,7 @@
 /**
- * Chooses the entries that a worker claims. Ready jobs are sharded over the workers, so that claims rarely collide. A
- * worker steals from other shards when it is idle, or when a job has waited too long (Q8).
+ * Chooses the index entries that a worker claims. Ready jobs are sharded over the workers by rank (position in the
+ * registry), so that claims rarely collide. A worker steals from other shards when it is idle, or when a job has waited
+ * too long (Q8 in SPEC.md).
  */
 import { SMALL_PAYLOAD_BYTES } from './entries.ts';
 import type { Candidate } from './ready-index.ts';
@@ -50,20 +51,20 @@ export function select(
   const stealDelayMs = (candidate: Candidate): number => {
     const distance = rankDistance(candidate);
     if (distance === 0) return 0;
-    const liveMs = Math.min(MAX_STEAL_DELAY_MS, claimMs * Math.log2(1 + distance));
+    const liveDelayMs = Math.min(MAX_STEAL_DELAY_MS, claimMs * Math.log2(1 + distance));
     // This delay has no cap, or all workers would compete for the same jobs whenever the store is slow. It does not
     // apply to free slots, which steal immediately.
-    const pagedMs = STEAL_AFTER_MS + 2 * claimMs * distance;
-    return candidate.seenMs + (isLive ? liveMs : pagedMs) - nowMs;
+    const pagedDelayMs = STEAL_AFTER_MS + 2 * claimMs * distance;
+    return candidate.seenMs + (isLive ? liveDelayMs : pagedDelayMs) - nowMs;
   };
   const chosen: Candidate[] = [];
   let retryInMs = Number.POSITIVE_INFINITY;
-  for (const [at, lane] of lanes.entries()) {
-    const others: Candidate[] = [];
+  for (const [index, lane] of lanes.entries()) {
+    const otherShardJobs: Candidate[] = [];
     for (const candidate of lane) {
       const waitMs = stealDelayMs(candidate);
       if (waitMs > 0) {
-        others.push(candidate);
+        otherShardJobs.push(candidate);
         retryInMs = Math.min(retryInMs, waitMs);
         continue;
       }
@@ -71,22 +72,22 @@ export function select(
       if (chosen.length >= max) return { chosen: limitToBatchBytes(chosen), retryInMs };
       chosen.push(candidate);
     }
-    if (others.length === 0) continue;
+    if (otherShardJobs.length === 0) continue;
     // A lower-priority job must not start while these jobs are waiting, so steal them instead.
-    if (!isLive || lanes.slice(at + 1).some((lower) => lower.length > 0)) {
-      const nearest = others.sort((a, b) => rankDistance(a) - rankDistance(b));
-      const stolen = nearest.splice(0, Math.max(0, demand.free - chosen.length));
+    if (!isLive || lanes.slice(index + 1).some((lower) => lower.length > 0)) {
+      const byDistance = otherShardJobs.sort((a, b) => rankDistance(a) - rankDistance(b));
+      const stolen = byDistance.splice(0, Math.max(0, demand.free - chosen.length));
       chosen.push(...stolen);
     }
-    if (others.length > 0) break;
+    if (otherShardJobs.length > 0) break;
   }
   return { chosen: limitToBatchBytes(chosen), retryInMs };
 }
 
 function limitToBatchBytes(chosen: readonly Candidate[]): readonly Candidate[] {
   let bytes = 0;
-  return chosen.filter(({ entry }, at) => {
+  return chosen.filter(({ entry }, index) => {
     bytes += entry.bytes ?? SMALL_PAYLOAD_BYTES;
-    return at === 0 || bytes <= MAX_BATCH_BYTES;
+    return index === 0 || bytes <= MAX_BATCH_BYTES;
   });
 }

@@ -56,14 +56,14 @@ test('cancel removes all waiting jobs of its id (Q1)', async () => {
 });
 
 test('cancel with `running` removes the running and the waiting jobs of its id', async () => {
-  const aborted: string[] = [];
-  void queue.work(({ value, signal }) => clock.sleep(60 * SECOND, signal).then(() => aborted.push(value)), {
+  const abortedValues: string[] = [];
+  void queue.work(({ value, signal }) => clock.sleep(60 * SECOND, signal).then(() => abortedValues.push(value)), {
     concurrency: 2,
   });
   for (const value of ['v1', 'v2', 'v3']) await replace(value).then(() => clock.sleep(SECOND));
   expect(await queue.cancel('doc', { running: true })).toBe(true);
   await clock.sleep(SECOND);
-  expect([aborted, await queue.status()]).toEqual([['v1', 'v2'], { waiting: 0, running: 0, isPaused: false }]);
+  expect([abortedValues, await queue.status()]).toEqual([['v1', 'v2'], { waiting: 0, running: 0, isPaused: false }]);
 });
 
 test.each([
@@ -73,7 +73,7 @@ test.each([
   const failure = Promise.withResolvers<void>();
   let isBroken = true;
   const done: string[] = [];
-  for (let at = 0; at < workers; at++) {
+  for (let index = 0; index < workers; index++) {
     void connect().work(({ value }) => (isBroken ? failure.promise : done.push(value)), { attempts: 1, concurrency });
   }
   for (const value of ['v1', 'v2', 'v3']) await replace(value).then(() => clock.sleep(SECOND));
@@ -93,7 +93,7 @@ test.each([
 test.each([
   ['cancel', () => queue.cancel('doc'), 0],
   ['replace', () => replace('last'), 1],
-])('%s removes more jobs of one id than fit into a transaction', async (_, change, left) => {
+])('%s removes more jobs of one id than fit into a transaction', async (_, change, remainingCount) => {
   const store = embeddedStore(server.connect(), { clock });
   for (let day = 0; day < 45; day++) {
     // Simulate the expiry of the dedup key.
@@ -101,5 +101,5 @@ test.each([
     await queue.add(`day ${day}`, { id: 'doc', key: 'group' });
   }
   await change();
-  expect((await queue.status()).waiting).toBe(left);
+  expect((await queue.status()).waiting).toBe(remainingCount);
 });

@@ -13,7 +13,7 @@ export class SharedLease {
   readonly #usedForMs: number;
   #current: { readonly lease: Promise<Lease>; readonly since: Moment; uses: number } | null = null;
 
-  /** Each key lives for at least `ttlMs - usedForMs`. */
+  /** A lease is handed out for `usedForMs` after it was granted, so each key lives for at least `ttlMs - usedForMs`. */
   constructor(context: RecipeContext, ttlMs: number, usedForMs: number) {
     this.#context = context;
     this.#ttlMs = ttlMs;

@@ -1,5 +1,6 @@
 /**
- * A worker's concurrency slots, and the prefetched jobs that wait for one. The slots outlive the worker's incarnations.
+ * A worker's concurrency slots, and the prefetched jobs that wait for one. The slots persist when the worker loses its
+ * lease and registers again.
  */
 import type { Clock } from '../support/clock.ts';
 import type { Attempts } from './attempts.ts';
@@ -12,8 +13,8 @@ import type { Demand } from './selection.ts';
 /** A worker prefetches about this much work, so that short jobs share a transaction. */
 const PREFETCH_MS = 100;
 /**
- * With a slow store, a worker prefetches enough work for this many round trips. Prefetching restarts when half of the
- * jobs are left, and that half must last for the three requests that claim more.
+ * With a slow store, a worker prefetches enough work for this many round trips. It prefetches again when half of the
+ * jobs are left, and that half must last through the three requests needed to claim more.
  */
 const PREFETCH_ROUNDS = 6;
 const MAX_PREFETCH_MS = 250;
@@ -38,10 +39,10 @@ export class Slots<T> {
   readonly #clock: Clock;
   readonly #attempts: Attempts<T>;
   readonly #concurrency: number;
-  readonly #stop: AbortSignal;
+  readonly #stopSignal: AbortSignal;
   readonly #onEnded: (ack: Ack) => void;
   readonly #running = new Map<HeldJob, Promise<void>>();
-  readonly #unrecorded = new Set<HeldJob>();
+  readonly #unrecordedStarts = new Set<HeldJob>();
   #prefetched: HeldJob[] = [];
   /** The time until which a quarantined job runs alone on this worker. */
   #exclusiveUntilMs = 0;
@@ -50,7 +51,7 @@ export class Slots<T> {
    * Jobs finished since prefetched jobs were last released. The prefetch limit grows with this count, because a single
    * short job is a poor estimate.
    */
-  #samples = 0;
+  #sampleCount = 0;
 
   constructor(
     clock: Clock,
@@ -62,7 +63,7 @@ export class Slots<T> {
     this.#clock = clock;
     this.#attempts = attempts;
     this.#concurrency = concurrency;
-    this.#stop = stop;
+    this.#stopSignal = stop;
     this.#onEnded = onEnded;
   }
 
@@ -89,27 +90,30 @@ export class Slots<T> {
 
   /** The time until `takeUnrecorded` has something to return. */
   get recordInMs(): number {
-    const [oldest] = this.#unrecorded;
+    const [oldest] = this.#unrecordedStarts;
     return (oldest?.sinceMs ?? Number.POSITIVE_INFINITY) + RECORD_START_MS - this.#clock.monotonicMs();
   }
 
   canRunWithin(jobs: number, ms: number): boolean {
-    return this.#samples > 0 && this.#throughput(ms) >= jobs + this.#prefetched.length;
+    return this.#sampleCount > 0 && this.#throughput(ms) >= jobs + this.#prefetched.length;
   }
 
   /** Returns how many of the held jobs will probably end within this time. */
   endingWithin(ms: number): number {
-    return this.#samples === 0 ? 0 : Math.min(this.#running.size + this.#prefetched.length, this.#throughput(ms));
+    return this.#sampleCount === 0 ? 0 : Math.min(this.#running.size + this.#prefetched.length, this.#throughput(ms));
   }
 
-  /** Returns how many jobs to claim. `roundMs` is the duration of a round, or null to disable prefetching. */
+  /**
+   * Returns how many jobs to claim. `roundMs` is the duration of one claim transaction (a round, see `rounds.ts`), or
+   * null to disable prefetching.
+   */
   demand(roundMs: number | null): Demand {
     if (this.exclusiveForMs > 0) return { free: 0, total: 0 };
     const free = Math.min(MAX_CLAIM, this.#concurrency - this.#running.size);
     const aheadMs = roundMs === null ? 0 : Math.min(MAX_PREFETCH_MS, Math.max(PREFETCH_MS, PREFETCH_ROUNDS * roundMs));
-    const target = Math.min(MAX_PREFETCH, PREFETCH_PER_SAMPLE * this.#samples, this.#throughput(aheadMs));
-    const missing = this.#prefetched.length <= target / 2 ? target - this.#prefetched.length : 0;
-    return { free, total: Math.min(MAX_CLAIM, free + missing) };
+    const target = Math.min(MAX_PREFETCH, PREFETCH_PER_SAMPLE * this.#sampleCount, this.#throughput(aheadMs));
+    const prefetchCount = this.#prefetched.length <= target / 2 ? target - this.#prefetched.length : 0;
+    return { free, total: Math.min(MAX_CLAIM, free + prefetchCount) };
   }
 
   add(jobs: readonly ClaimedJob[]): void {
@@ -119,20 +123,20 @@ export class Slots<T> {
       job.isAnnounced ? -1 : PRIORITIES.indexOf(job.entry.priority ?? 'normal');
     this.#prefetched.push(...jobs.map((job) => ({ job, sinceMs })));
     this.#prefetched.sort((a, b) => rank(a) - rank(b));
-    this.#fill();
+    this.#fillSlots();
   }
 
   /** Returns the running jobs whose start must be recorded now. */
   takeUnrecorded(): readonly ClaimedJob[] {
     const dueMs = this.#clock.monotonicMs() - RECORD_START_MS;
-    const due = [...this.#unrecorded].filter(({ sinceMs }) => sinceMs <= dueMs).slice(0, MAX_CLAIM);
-    for (const held of due) this.#unrecorded.delete(held);
-    return due.map(({ job }) => job);
+    const dueJobs = [...this.#unrecordedStarts].filter(({ sinceMs }) => sinceMs <= dueMs).slice(0, MAX_CLAIM);
+    for (const held of dueJobs) this.#unrecordedStarts.delete(held);
+    return dueJobs.map(({ job }) => job);
   }
 
   releasePrefetched(): void {
     if (!this.hasPrefetched) return;
-    this.#samples = 0;
+    this.#sampleCount = 0;
     for (const { job } of this.#prefetched.splice(0)) this.#release(job);
   }
 
@@ -148,30 +152,30 @@ export class Slots<T> {
     this.#onEnded({ claim: job, outcome: { type: 'requeue', next: job.entry } });
   }
 
-  #fill(): void {
+  #fillSlots(): void {
     while (this.#running.size < this.#concurrency) {
       const job = this.#prefetched.shift()?.job;
       if (job === undefined) return;
       const { registration } = job.list;
       // Another job may have blocked the process for so long that the lease has ended.
-      if (registration.isLost || registration.isPaused || this.#stop.aborted) this.#release(job);
+      if (registration.isLost || registration.isPaused || this.#stopSignal.aborted) this.#release(job);
       else this.#start(job);
     }
   }
 
   #start(job: ClaimedJob): void {
     const held = { job, sinceMs: this.#clock.monotonicMs() };
-    if (!job.isAnnounced) this.#unrecorded.add(held);
+    if (!job.isAnnounced) this.#unrecordedStarts.add(held);
     const isQuarantined = this.#attempts.needsQuarantine(job.entry);
     if (isQuarantined && this.#running.size === 0) this.#exclusiveUntilMs = held.sinceMs + QUARANTINE_MS;
     const running = this.#attempts.run(job).then((outcome: Outcome) => {
       const tookMs = this.#clock.monotonicMs() - held.sinceMs;
-      this.#averageMs += (this.#samples++ === 0 ? 1 : SMOOTHING) * (tookMs - this.#averageMs);
+      this.#averageMs += (this.#sampleCount++ === 0 ? 1 : SMOOTHING) * (tookMs - this.#averageMs);
       this.#running.delete(held);
-      this.#unrecorded.delete(held);
+      this.#unrecordedStarts.delete(held);
       if (isQuarantined) this.#exclusiveUntilMs = 0;
       this.#onEnded({ claim: job, outcome });
-      this.#fill();
+      this.#fillSlots();
     });
     this.#running.set(held, running);
   }

@@ -17,7 +17,7 @@ const GOLDEN_RATIO_32 = 0x9e3779b9;
 export class SortKeyGenerator {
   readonly #clock: Clock;
   /** Identifies this process. It is random, because producers do not coordinate. */
-  #process = '';
+  #processId = '';
   #counter = 0;
   #lastMs = 0;
 
@@ -36,12 +36,12 @@ export class SortKeyGenerator {
   }
 
   nextSuffix(): string {
-    if (this.#process === '') {
+    if (this.#processId === '') {
       const random = Math.floor(this.#clock.random() * 36 ** PROCESS_DIGITS);
-      this.#process = random.toString(36).padStart(PROCESS_DIGITS, '0');
+      this.#processId = random.toString(36).padStart(PROCESS_DIGITS, '0');
     }
     const counter = this.#counter++ % 36 ** COUNTER_DIGITS;
-    return `${counter.toString(36).padStart(COUNTER_DIGITS, '0')}${this.#process}`;
+    return `${counter.toString(36).padStart(COUNTER_DIGITS, '0')}${this.#processId}`;
   }
 }
 
@@ -65,13 +65,13 @@ export function parseDueMs(sortKey: string): number {
 }
 
 /**
- * Returns the rank of the worker whose shard contains the job. Fibonacci hashing spreads a producer's jobs evenly, even
- * if its counter advances by more than one per job.
+ * Jobs are sharded over the workers. Returns the rank (position in the registry) of the worker whose shard contains the
+ * job. Fibonacci hashing spreads a producer's jobs evenly, even if its counter advances by more than one per job.
  */
 export function ownerRank(sortKey: string, workers: number): number {
-  const process = -PROCESS_DIGITS;
-  const counter = Number.parseInt(sortKey.slice(process - COUNTER_DIGITS, process), 36);
-  const hash = Math.imul(counter + Number.parseInt(sortKey.slice(process), 36), GOLDEN_RATIO_32) >>> 0;
+  const processIdOffset = -PROCESS_DIGITS;
+  const counter = Number.parseInt(sortKey.slice(processIdOffset - COUNTER_DIGITS, processIdOffset), 36);
+  const hash = Math.imul(counter + Number.parseInt(sortKey.slice(processIdOffset), 36), GOLDEN_RATIO_32) >>> 0;
   return Math.floor((hash / 2 ** 32) * workers);
 }
 

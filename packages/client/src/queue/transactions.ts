@@ -26,8 +26,9 @@ export function when(
 }
 
 /**
- * Nests n operations in √n unconditional transactions. etcd caps the sum of the operation-list lengths along any
- * nesting path at 128 (--max-txn-ops), and packing leaves most of that budget for the operations' own nesting.
+ * Nests n operations in √n unconditional transactions. etcd limits the total length of the operation lists along any
+ * nesting path to 128 (--max-txn-ops). Packing uses little of that budget, and leaves the rest for operations that are
+ * themselves nested.
  */
 export function pack(operations: readonly Operation[]): readonly Operation[] {
   if (operations.length <= MAX_FLAT_OPERATIONS) return operations;
@@ -35,22 +36,22 @@ export function pack(operations: readonly Operation[]): readonly Operation[] {
 }
 
 export function chunk<T>(items: readonly T[], size: number): T[][] {
-  return Array.from({ length: Math.ceil(items.length / size) }, (_, at) => items.slice(at * size, (at + 1) * size));
+  return Array.from({ length: Math.ceil(items.length / size) }, (_, index) => items.slice(index * size, (index + 1) * size));
 }
 
 /** Removes and returns the first items whose sizes add up to at most `max`, and at least one. */
-export function takeBatch<T>(items: T[], sizeOf: (item: T) => number, max = MAX_BATCH_BYTES): T[] {
+export function takeBatch<T>(items: T[], getSize: (item: T) => number, max = MAX_BATCH_BYTES): T[] {
   let size = 0;
-  const end = items.findIndex((item, at) => {
-    size += sizeOf(item);
-    return at > 0 && size > max;
+  const end = items.findIndex((item, index) => {
+    size += getSize(item);
+    return index > 0 && size > max;
   });
   return items.splice(0, end < 0 ? items.length : end);
 }
 
 /** A `get` with a limit, or without values. */
-export function getSome(which: string | Span, limits: ReadLimits): Operation {
-  const step: Step = { operation: true, type: 'get', span: spanOf(which), limits };
+export function getSome(keyOrSpan: string | Span, limits: ReadLimits): Operation {
+  const step: Step = { operation: true, type: 'get', span: spanOf(keyOrSpan), limits };
   return step;
 }
 
@@ -70,15 +71,15 @@ export function isUnchanged(name: string, entry: Entry | null | undefined): Cond
 
 /** A missing key, and a span without keys, compare as 0. A comparison over a span reads all its keys. */
 export function compare(
-  which: string | Span,
+  keyOrSpan: string | Span,
   target: 'version' | 'mod',
   result: Comparison['result'],
   value: number,
 ): Condition {
-  const comparison: Comparison = { condition: true, span: spanOf(which), result, target, value };
+  const comparison: Comparison = { condition: true, span: spanOf(keyOrSpan), result, target, value };
   return comparison;
 }
 
-export function isEmpty(which: string | Span): Condition {
-  return compare(which, 'version', 'equal', 0);
+export function isEmpty(keyOrSpan: string | Span): Condition {
+  return compare(keyOrSpan, 'version', 'equal', 0);
 }

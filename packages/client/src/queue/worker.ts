@@ -25,7 +25,7 @@ import type { SortKeyGenerator } from './sort-keys.ts';
  * a thousand starting workers cause timeouts and delay the keep-alives, so that they lose their leases and start again.
  */
 const MAX_REGISTERING = 16;
-const registering = new WeakMap<RecipeContext['store'], Semaphore>();
+const semaphoresByStore = new WeakMap<RecipeContext['store'], Semaphore>();
 
 export interface QueueBinding {
   readonly context: RecipeContext;
@@ -40,7 +40,7 @@ export class Worker<T> {
   readonly #slots: Slots<T>;
   readonly #ttlMs: number;
   /** Aborted by the program's signal, by the closing store, and by a failure. */
-  readonly #stop: LinkedController;
+  readonly #stopController: LinkedController;
   #dispatcher: Dispatcher<T> | null = null;
   #failure: { readonly error: unknown } | null = null;
 
@@ -50,8 +50,8 @@ export class Worker<T> {
     this.#queue = queue;
     this.#ttlMs = milliseconds(ttl, 'The option ttl of work');
     this.#attempts = new Attempts(context, keys, sortKeys, handler, options);
-    this.#stop = new LinkedController(context.closing, signal);
-    this.#slots = new Slots(context.clock, this.#attempts, concurrency, this.#stop.signal, (ack) =>
+    this.#stopController = new LinkedController(context.closing, signal);
+    this.#slots = new Slots(context.clock, this.#attempts, concurrency, this.#stopController.signal, (ack) =>
       this.#dispatcher?.onEnded(ack),
     );
   }
@@ -61,14 +61,14 @@ export class Worker<T> {
     try {
       await track(this.#queue.context, this.#work());
     } finally {
-      this.#stop.release();
+      this.#stopController.release();
     }
     if (this.#failure !== null) throw this.#failure.error;
   }
 
   async #work(): Promise<void> {
     const { context } = this.#queue;
-    const { signal } = this.#stop;
+    const { signal } = this.#stopController;
     let registration: Registration | null = null;
     try {
       while (!signal.aborted) {
@@ -86,20 +86,20 @@ export class Worker<T> {
 
   #register(): Promise<Registration> {
     const { context, keys } = this.#queue;
-    const { signal } = this.#stop;
-    const semaphore = registering.get(context.store) ?? new Semaphore(MAX_REGISTERING);
-    registering.set(context.store, semaphore);
+    const { signal } = this.#stopController;
+    const semaphore = semaphoresByStore.get(context.store) ?? new Semaphore(MAX_REGISTERING);
+    semaphoresByStore.set(context.store, semaphore);
     return semaphore.run(signal, () => Registration.create(context, keys, this.#ttlMs, signal));
   }
 
   async #serve(registration: Registration): Promise<void> {
     const { context, keys, sortKeys, rate } = this.#queue;
-    const claiming = new LinkedController(this.#stop.signal, registration.held.signal);
-    const scope: WorkerScope = { context, keys, sortKeys, registration, signal: claiming.signal };
+    const claimController = new LinkedController(this.#stopController.signal, registration.held.signal);
+    const scope: WorkerScope = { context, keys, sortKeys, registration, signal: claimController.signal };
     const permits = rate === null ? null : new JobPermits(scope, rate, (error) => this.#fail(error));
     const dispatcher = new Dispatcher(scope, this.#slots, this.#attempts, permits);
     this.#dispatcher = dispatcher;
-    for (const signal of [claiming.signal, registration.held.leaseLost]) {
+    for (const signal of [claimController.signal, registration.held.leaseLost]) {
       signal.addEventListener('abort', dispatcher.alarm.ring, { once: true });
     }
     const rescuer = startRescuer(scope);
@@ -117,12 +117,12 @@ export class Worker<T> {
     startScheduler(scope);
     await dispatcher.run().catch((error: unknown) => this.#fail(error));
     permits?.settle(0);
-    claiming.release();
-    claiming.abort();
+    claimController.release();
+    claimController.abort();
   }
 
   #fail(error: unknown): void {
     this.#failure ??= { error };
-    this.#stop.abort();
+    this.#stopController.abort();
   }
 }

@@ -18,11 +18,11 @@ export function breakerVotes(context: RecipeContext): BreakerVotes {
   const timeoutError = (): ClientError =>
     new ClientError('Timeout', 'unknown', 'No member responded in time. The vote may not count.');
   return {
-    cast: (target, given) =>
+    cast: (target, castVote) =>
       withDeadline(context, { timeoutMs: CAST_TIMEOUT_MS, timeoutError }, async (signal) => {
-        if (typeof given?.forMs !== 'number')
-          throw wrongArgument('The vote', given, '{ observer, sequence, forMs }', USAGE);
-        const { observer, sequence, forMs } = given;
+        if (typeof castVote?.forMs !== 'number')
+          throw wrongArgument('The vote', castVote, '{ observer, sequence, forMs }', USAGE);
+        const { observer, sequence, forMs } = castVote;
         const key = voteKey(target, observer);
         const lease = await grantLease(context, { ttlMs: forMs, isRenewed: false, signal });
         const vote = put(key, JSON.stringify({ sequence, forMs }), { lease });
@@ -31,26 +31,26 @@ export function breakerVotes(context: RecipeContext): BreakerVotes {
     withdraw: async (target, observer) => void (await context.store.delete(voteKey(target, observer))),
     watch: (target, listener) => {
       checkFunction(listener, 'The second argument of watch');
-      const released = new AbortController();
-      const seen = new SeenVotes(context, targetPrefix(target).length);
-      const onState = (state: State): void => listener(seen.update(state));
+      const releaseController = new AbortController();
+      const seenVotes = new SeenVotes(context, targetPrefix(target).length);
+      const onState = (state: State): void => listener(seenVotes.update(state));
       void listAndWatch(
         context,
         { prefix: targetPrefix(target) },
-        { signal: released.signal, isBackground: true },
+        { signal: releaseController.signal, isBackground: true },
         onState,
       ).catch(
         // Without votes, a shared breaker works as a local one.
         () => listener([]),
       );
-      const release = (): void => released.abort();
+      const release = (): void => releaseController.abort();
       return { release, [Symbol.dispose]: release };
     },
   };
 }
 
-function encodeSegment(name: string, what: string): string {
-  if (typeof name !== 'string') throw wrongArgument(what, name, 'a string', USAGE);
+function encodeSegment(name: string, subject: string): string {
+  if (typeof name !== 'string') throw wrongArgument(subject, name, 'a string', USAGE);
   return encodeURIComponent(name);
 }
 
@@ -66,14 +66,14 @@ class SeenVotes {
   }
 
   update(state: State): readonly BreakerVote[] {
-    const known = this.#votes;
+    const previousVotes = this.#votes;
     this.#votes = new Map();
     return [...state.values()].map((entry) => {
-      const since = known.get(entry.revision) ?? new Moment(this.#context.clock);
-      this.#votes.set(entry.revision, since);
+      const firstSeen = previousVotes.get(entry.revision) ?? new Moment(this.#context.clock);
+      this.#votes.set(entry.revision, firstSeen);
       const { sequence, forMs } = entry.json<Pick<BreakerVote, 'sequence' | 'forMs'>>();
       const observer = decodeURIComponent(entry.key.slice(this.#prefixLength));
-      return { observer, sequence, forMs: Math.max(0, forMs - since.elapsedMs()) };
+      return { observer, sequence, forMs: Math.max(0, forMs - firstSeen.elapsedMs()) };
     });
   }
 }

@@ -84,20 +84,20 @@ export function leader(
 }
 
 async function* watchLeaders(name: string, states: AsyncIterable<State>): AsyncGenerator<Leader | null, void, void> {
-  let last: Leader | null | undefined;
+  let lastLeader: Leader | null | undefined;
   for await (const state of states) {
     const next = findLeader(name, state);
-    if (last !== undefined && last?.token === next?.token && last?.value === next?.value) continue;
-    last = next;
+    if (lastLeader !== undefined && lastLeader?.token === next?.token && lastLeader?.value === next?.value) continue;
+    lastLeader = next;
     yield next;
   }
 }
 
 function findLeader(name: string, candidates: State): Leader | null {
-  let first: { readonly createRevision: number; readonly text: string } | null = null;
+  let oldest: { readonly createRevision: number; readonly text: string } | null = null;
   for (const entry of candidates.values()) {
     if (!isDirectChild(name, entry.key)) continue;
-    if (first === null || entry.createRevision < first.createRevision) first = entry;
+    if (oldest === null || entry.createRevision < oldest.createRevision) oldest = entry;
   }
-  return first === null ? null : { value: first.text, token: first.createRevision };
+  return oldest === null ? null : { value: oldest.text, token: oldest.createRevision };
 }

@@ -20,22 +20,22 @@ interface Client {
   readonly process: VirtualProcess;
 }
 
-/** Opens clients, and injects faults until the returned `calm` function stops them. */
+/** Opens clients, and injects faults until the caller stops them with the returned function. */
 function startFaultyClients(seed: number, size: number) {
   const clock = new VirtualClock(seed);
   const server = new VirtualServer(clock);
-  let isCalm = false;
+  let areFaultsStopped = false;
   const clients = Array.from({ length: size }, (): Client => {
     const process = server.connect();
     process.maxLatencyMs = 50;
     process.faultOf = () =>
-      !isCalm && clock.random() < 0.1 ? (FAULTS[Math.floor(clock.random() * 3)] as Fault) : 'none';
+      !areFaultsStopped && clock.random() < 0.1 ? (FAULTS[Math.floor(clock.random() * 3)] as Fault) : 'none';
     return { process, store: withRecipes(embeddedStore(process, { clock: process.clock }), process.clock) };
   });
   const injectFaults = async ({ process }: Client): Promise<void> => {
-    while (!isCalm) {
+    while (!areFaultsStopped) {
       await clock.sleep(clock.random() * 60_000);
-      if (isCalm) return;
+      if (areFaultsStopped) return;
       const ms = clock.random() * 20_000;
       if (clock.random() < 0.5) {
         process.pause(ms);
@@ -48,7 +48,7 @@ function startFaultyClients(seed: number, size: number) {
   };
   for (const client of clients) void injectFaults(client);
   const calm = (): void => {
-    isCalm = true;
+    areFaultsStopped = true;
     for (const { process } of clients) process.heal();
   };
   return { clock, server, clients, calm };
@@ -58,8 +58,8 @@ describe.each(SEEDS)('with seed %i', (seed) => {
   test('a lock has one holder at a time, and fencing tokens increase', async () => {
     const { clock, clients, calm } = startFaultyClients(seed, 4);
     const history: Held[] = [];
-    const written: { readonly revision: number; readonly token: number }[] = [];
-    const use = async ({ store, process }: Client): Promise<void> => {
+    const writes: { readonly revision: number; readonly token: number }[] = [];
+    const contendForLock = async ({ store, process }: Client): Promise<void> => {
       for (let round = 0; round < 8; round++) {
         const held = await store.lock('index');
         for (const earlier of history) {
@@ -72,16 +72,16 @@ describe.each(SEEDS)('with seed %i', (seed) => {
         history.push(held);
         await process.clock.sleep(clock.random() * 10_000, held.signal);
         const response = await store.txn([held.held], [put('last', String(held.token))]).catch(() => null);
-        if (response?.succeeded === true) written.push({ revision: response.revision, token: held.token });
+        if (response?.succeeded === true) writes.push({ revision: response.revision, token: held.token });
         // From here on, this process no longer acts as the holder.
         history.splice(history.indexOf(held), 1);
         await held.release().catch(() => undefined);
       }
     };
-    await Promise.all(clients.map(use));
+    await Promise.all(clients.map(contendForLock));
     calm();
     // Responses may arrive late, so writes are ordered by revision.
-    const tokens = written.toSorted((left, right) => left.revision - right.revision).map(({ token }) => token);
+    const tokens = writes.toSorted((left, right) => left.revision - right.revision).map(({ token }) => token);
     expect(tokens).toEqual(tokens.toSorted((left, right) => left - right));
     expect(tokens.length, 'most holders could write').toBeGreaterThan(16);
     clock.stop();
@@ -123,12 +123,12 @@ describe.each(SEEDS)('with seed %i', (seed) => {
 
   test('updates of a value are applied once', async () => {
     const { clock, server, clients, calm } = startFaultyClients(seed, 3);
-    let [applied, unknown] = [0, 0];
+    let [appliedCount, unknownCount] = [0, 0];
     await Promise.all(
       clients.map(async ({ store }) => {
         for (let round = 0; round < 10; round++) {
           const done = await store
-            .transact(async (t) => t.put('count', String(Number((await t.get('count'))?.text ?? 0) + 1)), {
+            .transact(async (transaction) => transaction.put('count', String(Number((await transaction.get('count'))?.text ?? 0) + 1)), {
               once: true,
               timeout: '30s',
             })
@@ -136,16 +136,16 @@ describe.each(SEEDS)('with seed %i', (seed) => {
               () => 'applied',
               (error: { outcome?: string }) => error.outcome,
             );
-          if (done === 'applied') applied++;
-          if (done === 'unknown') unknown++;
+          if (done === 'applied') appliedCount++;
+          if (done === 'unknown') unknownCount++;
         }
       }),
     );
     calm();
     const count = Number((await embeddedStore(server.connect(), { clock }).get('count')).entry?.text);
-    expect(count).toBeGreaterThanOrEqual(applied);
-    expect(count).toBeLessThanOrEqual(applied + unknown);
-    expect(applied).toBeGreaterThan(20);
+    expect(count).toBeGreaterThanOrEqual(appliedCount);
+    expect(count).toBeLessThanOrEqual(appliedCount + unknownCount);
+    expect(appliedCount).toBeGreaterThan(20);
     clock.stop();
   });
 
@@ -154,8 +154,8 @@ describe.each(SEEDS)('with seed %i', (seed) => {
     const registrations = await Promise.all(
       clients.map(async ({ store }, at) => {
         for (;;) {
-          const found = await store.register('api', String(at), { at, port: 0 }).catch(() => null);
-          if (found !== null) return found;
+          const registration = await store.register('api', String(at), { at, port: 0 }).catch(() => null);
+          if (registration !== null) return registration;
         }
       }),
     );
@@ -193,8 +193,8 @@ describe.each(SEEDS)('with seed %i', (seed) => {
       }),
     );
     calm();
-    for (const begin of permitTimes) {
-      expect(permitTimes.filter((at) => at >= begin && at < begin + perMs).length).toBeLessThanOrEqual(3);
+    for (const windowStart of permitTimes) {
+      expect(permitTimes.filter((at) => at >= windowStart && at < windowStart + perMs).length).toBeLessThanOrEqual(3);
     }
     expect(permitTimes).toHaveLength(24);
     clock.stop();

@@ -13,10 +13,10 @@ let clock: VirtualClock;
 let server: VirtualServer;
 let stop: AbortController;
 let staleProcess: VirtualProcess;
-let stale: Store;
-let healthy: Store;
-let delayed: Request[];
-let running: Promise<unknown>[];
+let staleStore: Store;
+let healthyStore: Store;
+let delayedRequests: Request[];
+let backgroundTasks: Promise<unknown>[];
 
 const openStore = (process: VirtualProcess): Store =>
   withRecipes(embeddedStore(process, { clock: process.clock }), process.clock);
@@ -26,15 +26,15 @@ beforeEach(() => {
   server = new VirtualServer(clock);
   stop = new AbortController();
   staleProcess = server.connect();
-  [stale, healthy] = [openStore(staleProcess), openStore(server.connect())];
-  [delayed, running] = [[], []];
+  [staleStore, healthyStore] = [openStore(staleProcess), openStore(server.connect())];
+  [delayedRequests, backgroundTasks] = [[], []];
 });
 
 afterEach(async () => {
   stop.abort();
   staleProcess.faultOf = () => 'none';
   staleProcess.heal();
-  await Promise.all(running);
+  await Promise.all(backgroundTasks);
   clock.stop();
 });
 
@@ -42,7 +42,7 @@ afterEach(async () => {
 function delayNextWrite(): void {
   staleProcess.faultOf = (request) => {
     if (request.type !== 'txn' || request.success.every(({ type }) => type === 'range')) return 'none';
-    if (delayed.length === 0) delayed.push(request);
+    if (delayedRequests.length === 0) delayedRequests.push(request);
     staleProcess.cut();
     return 'refused';
   };
@@ -50,10 +50,10 @@ function delayNextWrite(): void {
 
 /** Delivers the delayed transaction, and returns whether it changed the store. */
 async function hasDelayedWriteEffect(): Promise<boolean> {
-  expect(delayed).toHaveLength(1);
-  const before = server.revision;
-  await server.connect().propose(delayed[0] as Request);
-  return server.revision !== before;
+  expect(delayedRequests).toHaveLength(1);
+  const revisionBefore = server.revision;
+  await server.connect().propose(delayedRequests[0] as Request);
+  return server.revision !== revisionBefore;
 }
 
 async function waitUntil(isDone: () => boolean | Promise<boolean>): Promise<void> {
@@ -62,12 +62,12 @@ async function waitUntil(isDone: () => boolean | Promise<boolean>): Promise<void
 
 /** Whether no job is waiting, delayed or claimed. */
 async function isDrained(): Promise<boolean> {
-  const { entries } = await healthy.range({ prefix: 'queues/mail/' });
+  const { entries } = await healthyStore.range({ prefix: 'queues/mail/' });
   return !entries.some(({ key }) => /^queues\/mail\/\.v3\/(data|claims)\//.test(key));
 }
 
-function work(store: Store, handler: Parameters<ReturnType<Store['queue']>['work']>[0], options = {}): void {
-  running.push(store.queue('mail').work(handler, { signal: stop.signal, ...options }));
+function startWorker(store: Store, handler: Parameters<ReturnType<Store['queue']>['work']>[0], options = {}): void {
+  backgroundTasks.push(store.queue('mail').work(handler, { signal: stop.signal, ...options }));
 }
 
 function fail(): never {
@@ -78,32 +78,32 @@ describe('after another worker has rescued and completed a job', () => {
   const fences: Condition[] = [];
 
   beforeEach(async () => {
-    await healthy.queue('mail').add('letter');
-    work(stale, ({ held }) => {
+    await healthyStore.queue('mail').add('letter');
+    startWorker(staleStore, ({ held }) => {
       fences.splice(0, 1, held);
       delayNextWrite();
       fail();
     });
-    await waitUntil(() => delayed.length > 0);
-    work(healthy, () => undefined);
+    await waitUntil(() => delayedRequests.length > 0);
+    startWorker(healthyStore, () => undefined);
     await waitUntil(isDrained);
   });
 
-  test('the late write of the failed attempt does not requeue it', async () => {
+  test('the late write of a failed attempt does not requeue a job that was completed meanwhile', async () => {
     expect(await hasDelayedWriteEffect()).toBe(false);
   });
 
   test('the condition `held` of the first attempt no longer holds', async () => {
-    expect(await healthy.txn(fences, [put('result', 'stale')])).toMatchObject({ succeeded: false });
+    expect(await healthyStore.txn(fences, [put('result', 'stale')])).toMatchObject({ succeeded: false });
   });
 });
 
 test('a job that has committed `done` is not retried, even if its handler then throws', async () => {
   let attempts = 0;
-  await healthy.queue('mail').add('letter');
-  work(healthy, async ({ held, done }) => {
+  await healthyStore.queue('mail').add('letter');
+  startWorker(healthyStore, async ({ held, done }) => {
     attempts++;
-    await healthy.txn([held], [done]);
+    await healthyStore.txn([held], [done]);
     fail();
   });
   await waitUntil(isDrained);
@@ -113,22 +113,22 @@ test('a job that has committed `done` is not retried, even if its handler then t
 test('a job that completes while a rescue is in flight is not requeued', async () => {
   const deadProcess = server.connect();
   const completions: (() => Promise<unknown>)[] = [];
-  const hanging = Promise.withResolvers<void>();
-  await healthy.queue('mail').add('letter');
-  work(openStore(deadProcess), ({ held, done }) => {
-    completions.push(() => healthy.txn([held], [done]));
-    return hanging.promise;
+  const hangingJob = Promise.withResolvers<void>();
+  await healthyStore.queue('mail').add('letter');
+  startWorker(openStore(deadProcess), ({ held, done }) => {
+    completions.push(() => healthyStore.txn([held], [done]));
+    return hangingJob.promise;
   });
   await waitUntil(() => completions.length > 0);
-  work(stale, () => undefined);
+  startWorker(staleStore, () => undefined);
   await clock.sleep(1_000);
   delayNextWrite();
   deadProcess.cut();
-  await waitUntil(() => delayed.length > 0);
+  await waitUntil(() => delayedRequests.length > 0);
   const completion = await completions[0]?.();
   await hasDelayedWriteEffect();
-  const index = await healthy.range({ prefix: 'queues/mail/.v3/index/' });
-  hanging.resolve();
+  const index = await healthyStore.range({ prefix: 'queues/mail/.v3/index/' });
+  hangingJob.resolve();
   deadProcess.heal();
   expect([completion, index.count, await isDrained()]).toEqual([expect.objectContaining({ succeeded: true }), 0, true]);
 });
@@ -136,26 +136,26 @@ test('a job that completes while a rescue is in flight is not requeued', async (
 test('a process that has lost a schedule cannot record a run', async () => {
   let runs = 0;
   const options = { every: '1h', signal: stop.signal } as const;
-  running.push(stale.schedule('report', delayNextWrite, options));
-  await waitUntil(() => delayed.length > 0);
-  running.push(healthy.schedule('report', () => void runs++, options));
+  backgroundTasks.push(staleStore.schedule('report', delayNextWrite, options));
+  await waitUntil(() => delayedRequests.length > 0);
+  backgroundTasks.push(healthyStore.schedule('report', () => void runs++, options));
   await waitUntil(() => runs > 0);
   expect(await hasDelayedWriteEffect()).toBe(false);
 });
 
 test('exactly one of two concurrent cancellations of a waiting job succeeds', async () => {
-  await healthy.queue('mail').add('letter', { id: 'job' });
-  const results = await Promise.all([stale, healthy].map((store) => store.queue('mail').cancel('job')));
+  await healthyStore.queue('mail').add('letter', { id: 'job' });
+  const results = await Promise.all([staleStore, healthyStore].map((store) => store.queue('mail').cancel('job')));
   expect(results.filter(Boolean)).toHaveLength(1);
 });
 
 test('exactly one of two concurrent retries of a failed job succeeds', async () => {
-  await healthy.queue('mail').add('letter', { id: 'job' });
-  const failed = new AbortController();
-  work(healthy, fail, { attempts: 1, signal: failed.signal });
+  await healthyStore.queue('mail').add('letter', { id: 'job' });
+  const stopFailingWorker = new AbortController();
+  startWorker(healthyStore, fail, { attempts: 1, signal: stopFailingWorker.signal });
   await waitUntil(isDrained);
-  failed.abort();
-  await Promise.all(running);
-  const results = await Promise.all([stale, healthy].map((store) => store.queue('mail').retry('job')));
+  stopFailingWorker.abort();
+  await Promise.all(backgroundTasks);
+  const results = await Promise.all([staleStore, healthyStore].map((store) => store.queue('mail').retry('job')));
   expect(results.filter(Boolean)).toHaveLength(1);
 });

@@ -30,9 +30,9 @@ export async function* watchStates(
   span: Span,
   signal?: AbortSignal,
 ): AsyncGenerator<State, void, void> {
-  const ended = new LinkedController(context.closing, signal);
+  const stopController = new LinkedController(context.closing, signal);
   const latest = new LatestValue<State>();
-  listAndWatch(context, span, { signal: ended.signal }, (state) => latest.set(state)).then(
+  listAndWatch(context, span, { signal: stopController.signal }, (state) => latest.set(state)).then(
     // An abort by the caller ends the loop normally. A closed store is an error, or changes would be missed silently.
     () => latest.end(signal?.aborted === true || !context.closing.aborted ? {} : { error: context.closing.reason }),
     (error: unknown) => latest.end({ error }),
@@ -41,8 +41,8 @@ export async function* watchStates(
     // Yield a copy, because `listAndWatch` mutates the map while the program may still use it.
     for await (const state of latest) yield new Map(state);
   } finally {
-    ended.abort();
-    ended.release();
+    stopController.abort();
+    stopController.release();
   }
 }
 
@@ -74,17 +74,17 @@ async function* followServices(
   signal: AbortSignal | undefined,
 ): AsyncGenerator<State, void, void> {
   const { probe, clock } = context;
-  const ended = new LinkedController(signal);
-  const states = watchStates(context, span, ended.signal);
-  let shown: State = new Map();
-  let registered = shown;
+  const stopController = new LinkedController(signal);
+  const states = watchStates(context, span, stopController.signal);
+  let listedServices: State = new Map();
+  let registered = listedServices;
   let next: Promise<IteratorResult<State, void>> | null = null;
   probe.addKey(key);
   try {
     for (;;) {
       next ??= states.next();
-      const isComplete = shown.size === registered.size;
-      const recheck = isComplete ? [] : [clock.sleep(RECHECK_MS, ended.signal, true)];
+      const isComplete = listedServices.size === registered.size;
+      const recheck = isComplete ? [] : [clock.sleep(RECHECK_MS, stopController.signal, true)];
       const change = await Promise.race([next, ...recheck]);
       if (change !== undefined) {
         if (change.done === true) return;
@@ -93,12 +93,12 @@ async function* followServices(
       } else if (probe.isRecovering) {
         continue;
       }
-      shown = new Services(probe, probe.isRecovering ? shown : [], registered);
-      yield shown;
+      listedServices = new Services(probe, probe.isRecovering ? listedServices : [], registered);
+      yield listedServices;
     }
   } finally {
     probe.removeKey(key);
-    ended.abort();
-    ended.release();
+    stopController.abort();
+    stopController.release();
   }
 }

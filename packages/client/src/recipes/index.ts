@@ -1,4 +1,7 @@
-/** Assembles the recipes, which are what a `Store` adds to the primitives of a `BasicStore`. */
+/**
+ * Assembles the recipes: the higher-level features, such as locks, elections and queues, that a `Store` adds to the
+ * primitives of a `BasicStore`.
+ */
 
 import { Queues } from '../queue/queue.ts';
 import { CommitMarkers } from '../store/commit-markers.ts';
@@ -57,8 +60,8 @@ export function withRecipes(store: BasicStore, clock: Clock = systemClock): Stor
     if (!closing.signal.aborted) {
       closing.abort(storeClosed());
       const timer = new AbortController();
-      const ended = drainPendingWork(context).then(() => markers.close());
-      await Promise.race([ended, clock.sleep(CLOSE_TIMEOUT_MS, timer.signal)]);
+      const cleanup = drainPendingWork(context).then(() => markers.close());
+      await Promise.race([cleanup, clock.sleep(CLOSE_TIMEOUT_MS, timer.signal)]);
       timer.abort();
     }
     await store.close();
@@ -97,12 +100,13 @@ export function withBrowserRecipes(
     closing.abort(storeClosed());
     await store.close();
   };
-  // Commit markers need a lease, so request one here to throw the error that explains why browsers have no leases.
-  const noMarkers = async (): Promise<null> => {
+  // Commit markers (keys that make a transaction idempotent) need a lease. Request one here, to throw the error that
+  // explains why browsers have no leases.
+  const rejectCommit = async (): Promise<null> => {
     await store.lease({ ttl: '1s' });
     return null;
   };
-  const unsupported = Object.keys(ROUTES).map((name) => {
+  const unsupportedStubs = Object.keys(ROUTES).map((name) => {
     const reject = (): never => {
       throw misused(
         `"${name}" is not available in a web page, because browsers suspend background pages. Use it on a server.`,
@@ -112,19 +116,19 @@ export function withBrowserRecipes(
   });
   return {
     // The supported recipes override their stubs below.
-    ...(Object.fromEntries(unsupported) as object),
+    ...(Object.fromEntries(unsupportedStubs) as object),
     ...bindBasicCalls(store),
-    ...browserRecipes(context, { commit: noMarkers }),
+    ...browserRecipes(context, { commit: rejectCommit }),
     close,
     [Symbol.asyncDispose]: close,
   };
 }
 
-/** Returns the recipes of a partitioned store. `storeOf` returns the cluster that owns a key. */
-export function routedRecipes(storeOf: (key: Bytes) => Store): Pick<Store, RoutedRecipe> {
+/** Returns the recipes of a partitioned store. `getStore` returns the cluster that owns a key. */
+export function routedRecipes(getStore: (key: Bytes) => Store): Pick<Store, RoutedRecipe> {
   const recipes = Object.entries(ROUTES).map(([name, { routingKey, isAsync }]) => {
     const run = (...input: readonly unknown[]): unknown => {
-      const store = storeOf(routingKey === 'name' ? (input[0] as Bytes) : routingKey);
+      const store = getStore(routingKey === 'name' ? (input[0] as Bytes) : routingKey);
       return (store[name as RoutedRecipe] as (...input: readonly unknown[]) => unknown)(...input);
     };
     return [name, isAsync ? async (...input: readonly unknown[]) => run(...input) : run];
@@ -149,11 +153,11 @@ function browserRecipes(
   markers: Pick<CommitMarkers, 'commit'>,
 ): Pick<Store, 'transact' | 'follow' | 'leader' | 'value'> {
   const runTransaction: Store['transact'] = (...input) => transact(context, markers, ...input);
-  const values = { ...context, probe: new HealthProbe(context), transact: runTransaction };
+  const valueContext = { ...context, probe: new HealthProbe(context), transact: runTransaction };
   return {
     transact: runTransaction,
-    follow: (...input) => follow(values, ...input),
+    follow: (...input) => follow(valueContext, ...input),
     leader: (...input) => leader(context, ...input),
-    value: (key, options) => value(values, key, options),
+    value: (key, options) => value(valueContext, key, options),
   };
 }

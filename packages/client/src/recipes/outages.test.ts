@@ -33,7 +33,7 @@ const TEMPORARY_ERRORS: readonly (readonly [code: number, text: string])[] = [
   [GrpcCode.resourceExhausted, 'etcdserver: mvcc: database space exceeded'],
 ];
 
-function open() {
+function openStore() {
   clock = new VirtualClock();
   const connection = new VirtualConnection(new VirtualServer(clock).connect());
   return { connection, store: withRecipes(connection.store(), clock) };
@@ -42,13 +42,13 @@ function open() {
 test.each(TEMPORARY_ERRORS)(
   '%i "%s" does not stop a leader, candidate, schedule, worker or registration',
   async (code, text) => {
-    const { connection, store } = open();
-    const ended: string[] = [];
+    const { connection, store } = openStore();
+    const exits: string[] = [];
     const count = { terms: 0, runs: 0, jobs: 0 };
     const trackExit = (name: string, work: Promise<unknown>): void => {
       work.then(
-        () => ended.push(name),
-        (error: unknown) => ended.push(`${name}: ${String(error)}`),
+        () => exits.push(name),
+        (error: unknown) => exits.push(`${name}: ${String(error)}`),
       );
     };
     const leadUntilLost = ({ signal }: { readonly signal: AbortSignal }): Promise<void> => {
@@ -71,13 +71,13 @@ test.each(TEMPORARY_ERRORS)(
     // Reads still succeed, so that the recipes can see that they have lost their keys.
     connection.rejectionOf = (method) => (method === 'Range' ? null : new GrpcError(code, text));
     await clock.sleep(MINUTE);
-    const before = { ...count };
+    const countsBefore = { ...count };
     connection.rejectionOf = () => null;
     await clock.sleep(2 * MINUTE);
-    expect([ended, registration.lost.aborted]).toEqual([[], false]);
+    expect([exits, registration.lost.aborted]).toEqual([[], false]);
     expect((await store.range({ prefix: 'services/api/' })).entries).toHaveLength(1);
-    expect(count.terms).toBeGreaterThan(before.terms);
-    expect(count.runs).toBeGreaterThan(before.runs + 5);
+    expect(count.terms).toBeGreaterThan(countsBefore.terms);
+    expect(count.runs).toBeGreaterThan(countsBefore.runs + 5);
     expect(count.jobs).toBe(3);
   },
 );
@@ -87,15 +87,15 @@ test.each([
   [GrpcCode.invalidArgument, 'etcdserver: authentication failed, invalid user ID or password', 'Unauthenticated'],
   [GrpcCode.invalidArgument, 'etcdserver: request is too large', 'TooLarge'],
 ])('%i "%s" reaches the program, because retrying would hide a misconfiguration', async (code, text, expected) => {
-  const { connection, store } = open();
+  const { connection, store } = openStore();
   connection.rejectionOf = (method) => (method === 'Txn' ? new GrpcError(code, text) : null);
   await expect(store.lead('cron', () => undefined)).rejects.toMatchObject({ code: expected });
 });
 
 test('a single call reports that the store is full, and does not wait', async () => {
-  const { connection, store } = open();
-  const full = new GrpcError(GrpcCode.resourceExhausted, 'etcdserver: mvcc: database space exceeded');
-  connection.rejectionOf = (method) => (method === 'Range' ? null : full);
+  const { connection, store } = openStore();
+  const noSpaceError = new GrpcError(GrpcCode.resourceExhausted, 'etcdserver: mvcc: database space exceeded');
+  connection.rejectionOf = (method) => (method === 'Range' ? null : noSpaceError);
   await expect(store.queue('mail').add('x')).rejects.toMatchObject({ code: 'NoSpace', outcome: 'notApplied' });
   await expect(store.lock('index')).rejects.toMatchObject({ code: 'NoSpace', outcome: 'notApplied' });
 });

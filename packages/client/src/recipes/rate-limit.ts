@@ -28,7 +28,10 @@ export function rateLimit(context: RecipeContext, name: string, options: Paramet
   return new SharedRateLimit(context, `rates/${name}`, options.limit, perMs);
 }
 
-/** Permits that count until their lease expires. They must be used within the margin after `requestedAt`. */
+/**
+ * Reserved permits, which count against the limit until their lease expires. They must be used within the margin
+ * (`MARGIN_MS`) after `requestedAt`.
+ */
 export interface Reservation {
   readonly count: number;
   readonly key: string;
@@ -47,8 +50,8 @@ export class SharedRateLimit implements RateLimit {
   readonly #perMs: number;
   readonly #marginMs: number;
   /** The callers that wait in this process. One write reserves permits for all of them. */
-  readonly #waiting = new Set<PromiseWithResolvers<void>>();
-  #reserving: LinkedController | null = null;
+  readonly #waiters = new Set<PromiseWithResolvers<void>>();
+  #reserveController: LinkedController | null = null;
 
   constructor(context: RecipeContext, name: string, limit: number, perMs: number, marginMs = MARGIN_MS) {
     this.#context = context;
@@ -71,53 +74,53 @@ export class SharedRateLimit implements RateLimit {
         { isContended: true },
       );
     const permit = Promise.withResolvers<void>();
-    this.#waiting.add(permit);
-    if (this.#reserving === null) void this.#serveWaiters();
+    this.#waiters.add(permit);
+    if (this.#reserveController === null) void this.#serveWaiters();
     try {
       await withDeadline(this.#context, { signal, timeoutMs, timeoutError }, (signal) =>
         unlessAborted(permit.promise, signal),
       );
     } finally {
-      this.#waiting.delete(permit);
-      if (this.#waiting.size === 0) this.#reserving?.abort();
+      this.#waiters.delete(permit);
+      if (this.#waiters.size === 0) this.#reserveController?.abort();
     }
   }
 
   async #serveWaiters(): Promise<void> {
-    const reserving = new LinkedController(this.#context.closing);
-    this.#reserving = reserving;
+    const controller = new LinkedController(this.#context.closing);
+    this.#reserveController = controller;
     try {
-      while (this.#waiting.size > 0) {
-        let permits = (await this.reserve(() => this.#waiting.size, reserving.signal)).count;
-        for (const { resolve } of this.#waiting) if (permits-- > 0) resolve();
+      while (this.#waiters.size > 0) {
+        let permits = (await this.reserve(() => this.#waiters.size, controller.signal)).count;
+        for (const { resolve } of this.#waiters) if (permits-- > 0) resolve();
         // Lets the callers that got a permit remove themselves from the set.
         await this.#context.clock.sleep(0);
       }
     } catch (error) {
-      if (!reserving.signal.aborted) for (const { reject } of this.#waiting) reject(error);
+      if (!controller.signal.aborted) for (const { reject } of this.#waiters) reject(error);
     } finally {
-      reserving.release();
-      this.#reserving = null;
-      if (this.#waiting.size > 0 && reserving.signal.aborted && !this.#context.closing.aborted)
+      controller.release();
+      this.#reserveController = null;
+      if (this.#waiters.size > 0 && controller.signal.aborted && !this.#context.closing.aborted)
         void this.#serveWaiters();
     }
   }
 
-  /** Waits until at least one permit is free, and reserves up to `wanted()` of them. */
-  async reserve(wanted: () => number, signal: AbortSignal): Promise<Reservation> {
+  /** Waits until at least one permit is free, and reserves up to `getWantedCount()` of them. */
+  async reserve(getWantedCount: () => number, signal: AbortSignal): Promise<Reservation> {
     const { store, clock } = this.#context;
     const span = { prefix: this.#prefix };
     const backoff = new Backoff(clock);
     for (;;) {
-      const found = await retryUntilAnswered(this.#context, signal, () => store.range(span, { signal }));
-      const free = this.#limit - this.#countPermits(found.entries);
-      if (free <= 0) {
+      const range = await retryUntilAnswered(this.#context, signal, () => store.range(span, { signal }));
+      const freePermits = this.#limit - this.#countPermits(range.entries);
+      if (freePermits <= 0) {
         // A queue's worker returns unused permits by rewriting its key with a lower count.
         const mayFree = (change: Change): boolean => change.type === 'delete' || change.entry.version > 1;
-        await waitForChange(this.#context, span, found.revision, signal, mayFree);
+        await waitForChange(this.#context, span, range.revision, signal, mayFree);
         continue;
       }
-      const reservation = await this.#tryReserve(Math.min(free, wanted()), signal);
+      const reservation = await this.#tryReserve(Math.min(freePermits, getWantedCount()), signal);
       if (reservation !== null) return reservation;
       await backoff.wait(signal);
     }

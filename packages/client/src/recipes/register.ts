@@ -51,10 +51,10 @@ class ServiceRegistration implements Registration {
   #context: RecipeContext;
   readonly #key: string;
   readonly #ttlMs: number;
-  readonly #lost = new AbortController();
-  readonly #ended = new AbortController();
+  readonly #lostController = new AbortController();
+  readonly #stopController = new AbortController();
   readonly #wakeUp = new WakeUpSignal();
-  /** All leases that this registration ever had. An entry on another lease belongs to another process. */
+  /** All leases that this registration ever had. An entry attached to any other lease belongs to another process. */
   readonly #leases = new Set<bigint>();
   #lease: Lease | null = null;
   #json: string;
@@ -62,7 +62,7 @@ class ServiceRegistration implements Registration {
   readonly #pendingUpdates: { readonly resolve: () => void; readonly reject: (error: unknown) => void }[] = [];
 
   constructor(context: RecipeContext, key: string, json: string, ttlMs: number) {
-    this.lost = this.#lost.signal;
+    this.lost = this.#lostController.signal;
     this.#context = context;
     this.#key = key;
     this.#json = json;
@@ -76,16 +76,16 @@ class ServiceRegistration implements Registration {
 
   /** Writes the entry. If an earlier process with the same id left one, first waits for it to expire. */
   async begin(signal: AbortSignal): Promise<void> {
-    for (let other = await this.#write(signal); other !== null; other = await this.#write(signal)) {
+    for (let conflict = await this.#write(signal); conflict !== null; conflict = await this.#write(signal)) {
       this.#isTaken = true;
-      await waitForDeletion(this.#context, this.#key, other.revision, signal);
+      await waitForDeletion(this.#context, this.#key, conflict.revision, signal);
     }
     const { closing } = this.#context;
     const onClose = (): void => {
-      this.#lost.abort(closing.reason);
+      this.#lostController.abort(closing.reason);
       void track(this.#context, this.close()).catch(() => undefined);
     };
-    closing.addEventListener('abort', onClose, { once: true, signal: this.#ended.signal });
+    closing.addEventListener('abort', onClose, { once: true, signal: this.#stopController.signal });
     this.#context = asLongRunning(this.#context);
     void this.#maintain();
   }
@@ -93,21 +93,21 @@ class ServiceRegistration implements Registration {
   async update(value: unknown): Promise<void> {
     this.#json = toJson(value);
     if (this.lost.aborted) throw abortError(this.lost);
-    if (this.#ended.signal.aborted) throw misused(`The registration ${this.#key} is closed. Register again.`);
-    const written = new Promise<void>((resolve, reject) => this.#pendingUpdates.push({ resolve, reject }));
+    if (this.#stopController.signal.aborted) throw misused(`The registration ${this.#key} is closed. Register again.`);
+    const write = new Promise<void>((resolve, reject) => this.#pendingUpdates.push({ resolve, reject }));
     this.#wakeUp.notify();
     const timeoutError = (): ClientError => {
       const message = `No member responded in time. ${this.#key} gets the new value as soon as one does.`;
       return new ClientError('Timeout', 'unknown', message);
     };
     await withDeadline(this.#context, { timeoutMs: UPDATE_TIMEOUT_MS, timeoutError }, (signal) =>
-      unlessAborted(written, signal),
+      unlessAborted(write, signal),
     );
   }
 
   /** Removes the entry. Rejects if no member responds within 2 s, and can then be called again. */
   async close(): Promise<void> {
-    this.#ended.abort();
+    this.#stopController.abort();
     this.#wakeUp.notify();
     if (this.#lease !== null) await closeLease(this.#context, this.#lease);
   }
@@ -118,7 +118,7 @@ class ServiceRegistration implements Registration {
 
   /** Restores the entry whenever it is changed or deleted, or its lease is lost. */
   async #maintain(): Promise<void> {
-    const { signal } = this.#ended;
+    const { signal } = this.#stopController;
     void listAndWatch(
       this.#context,
       singleKeySpan(this.#key),
@@ -134,9 +134,9 @@ class ServiceRegistration implements Registration {
       }
     } catch (error) {
       const isClosed = signal.aborted;
-      this.#ended.abort();
+      this.#stopController.abort();
       for (const { reject } of this.#pendingUpdates) reject(error);
-      if (!isClosed) this.#lost.abort(error);
+      if (!isClosed) this.#lostController.abort(error);
     }
   }
 
@@ -146,14 +146,14 @@ class ServiceRegistration implements Registration {
     for (;;) {
       const lease = await this.#ensureLease(signal);
       const json = this.#json;
-      const found = await retryUntilAnswered(this.#context, signal, () => store.get(this.#key, { signal }));
-      const { entry } = found;
-      if (entry !== null && !this.#leases.has(entry.lease)) return found;
+      const readResult = await retryUntilAnswered(this.#context, signal, () => store.get(this.#key, { signal }));
+      const { entry } = readResult;
+      if (entry !== null && !this.#leases.has(entry.lease)) return readResult;
       if (entry?.lease === lease.id && entry.text === json) return null;
       try {
         // If an earlier attempt was applied, the condition fails and the next read finds the entry.
         await retryUntilAnswered(this.#context, signal, (limits) =>
-          store.txn([key(this.#key).unchangedSince(found)], [put(this.#key, json, { lease })], [], limits),
+          store.txn([key(this.#key).unchangedSince(readResult)], [put(this.#key, json, { lease })], [], limits),
         );
       } catch (error) {
         if (!(error instanceof ClientError && error.code === 'LeaseLost')) throw error;

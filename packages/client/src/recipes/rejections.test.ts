@@ -33,12 +33,12 @@ const listKeys = async (prefix: string) => (await otherProcess().range({ prefix 
 function failWatches(error: ClientError, times = Number.POSITIVE_INFINITY): void {
   const watch = basicStore.watch.bind(basicStore);
   let failures = 0;
-  const failing = { [Symbol.asyncIterator]: () => ({ next: () => Promise.reject(error) }) };
-  basicStore.watch = (...input) => (failures++ < times ? failing : watch(...input));
+  const failingWatch = { [Symbol.asyncIterator]: () => ({ next: () => Promise.reject(error) }) };
+  basicStore.watch = (...input) => (failures++ < times ? failingWatch : watch(...input));
 }
 
 describe('a waiter for a lock', () => {
-  test('gets the lock although its first watches fail without a leader', async () => {
+  test('a waiter gets the lock although its first watches fail without a leader', async () => {
     const held = await otherProcess().lock('a');
     failWatches(NO_LEADER, 2);
     const waiting = store.lock('a');
@@ -47,13 +47,13 @@ describe('a waiter for a lock', () => {
     expect((await waiting).token).toBeGreaterThan(held.token);
   });
 
-  test('reports a denied watch and leaves the queue', async () => {
+  test('a waiter reports a denied watch and leaves the queue', async () => {
     await otherProcess().lock('a');
-    const holder = await listKeys('a/');
+    const holderKeys = await listKeys('a/');
     failWatches(DENIED);
     await expect(store.lock('a')).rejects.toBe(DENIED);
     await clock.sleep(100);
-    expect(await listKeys('a/')).toEqual(holder);
+    expect(await listKeys('a/')).toEqual(holderKeys);
   });
 });
 
@@ -65,75 +65,75 @@ test('a candidate for `a/b` is not reported as the leader of `a`', async () => {
 });
 
 describe('a transaction', () => {
-  test('runs again if it swallowed the error of a read whose revision was compacted', async () => {
+  test('a transaction is retried if it caught the error of a read at a compacted revision', async () => {
     await store.put('b', 'old');
     let attempts = 0;
-    const seen = await store.transact(async (t) => {
-      await t.get('a');
+    const observed = await store.transact(async (transaction) => {
+      await transaction.get('a');
       if (++attempts === 1) server.execute({ type: 'compact', revision: (await store.put('b', 'new')).revision });
-      return (await t.get('b').catch(() => null))?.text;
+      return (await transaction.get('b').catch(() => null))?.text;
     });
-    expect([seen, attempts]).toEqual(['new', 2]);
+    expect([observed, attempts]).toEqual(['new', 2]);
   });
 
-  test('runs again after a conflict if its included condition still holds', async () => {
+  test('a transaction is retried after a conflict if its included condition still holds', async () => {
     await store.put('owner', 'me');
     await store.put('count', '1');
-    await store.transact(async (t) => {
-      t.include(key('owner').is('me'));
-      const count = Number((await t.get('count'))?.text);
+    await store.transact(async (transaction) => {
+      transaction.include(key('owner').is('me'));
+      const count = Number((await transaction.get('count'))?.text);
       if (count === 1) await store.put('count', '10');
-      t.put('count', `${count + 1}`);
+      transaction.put('count', `${count + 1}`);
     });
     expect((await store.get('count')).entry?.text).toBe('11');
   });
 
-  test('with `once` reports a rejected commit, and the next transaction reuses its marker', async () => {
-    await store.transact(async (t) => t.put('a', '1'), { once: true });
+  test('a `once` transaction reports a rejected commit, and the next one reuses its commit marker', async () => {
+    await store.transact(async (transaction) => transaction.put('a', '1'), { once: true });
     connection.faultOf = ({ type }) => (type === 'txn' ? 'refused' : 'none');
-    const error = await failureOf(store.transact(async (t) => t.put('a', '2'), { once: true }));
+    const error = await failureOf(store.transact(async (transaction) => transaction.put('a', '2'), { once: true }));
     expect(error).toMatchObject({ code: 'NoLeader', outcome: 'notApplied' });
     connection.faultOf = () => 'none';
-    await store.transact(async (t) => t.put('a', '3'), { once: true });
+    await store.transact(async (transaction) => transaction.put('a', '3'), { once: true });
     expect(await listKeys('polder/once/')).toHaveLength(1);
   });
 
-  test('with `once` does not reuse a marker that an earlier commit may still change', async () => {
+  test('a `once` transaction does not reuse a commit marker that an earlier commit may still write', async () => {
     const txn = basicStore.txn.bind(basicStore);
     const failures = [new ClientError('Unknown', 'unknown', 'The response was lost.'), NO_LEADER, NO_LEADER];
-    const delayed: Parameters<BasicStore['txn']>[] = [];
+    const delayedCalls: Parameters<BasicStore['txn']>[] = [];
     basicStore.txn = async (...input) => {
       const failure = failures.shift();
       if (failure === undefined) return txn(...input);
-      delayed.push(input);
+      delayedCalls.push(input);
       throw failure;
     };
-    const write = (name: string) => store.transact(async (t) => t.put(name, ''), { once: true });
+    const write = (name: string) => store.transact(async (transaction) => transaction.put(name, ''), { once: true });
     expect(await failureOf(write('first'))).toMatchObject({ outcome: 'unknown' });
     await write('second');
-    for (const input of delayed.slice(0, 1)) expect((await txn(...input)).succeeded).toBe(true);
+    for (const input of delayedCalls.slice(0, 1)) expect((await txn(...input)).succeeded).toBe(true);
     expect(await listKeys('polder/once/')).toHaveLength(2);
   });
 });
 
 describe('a registration', () => {
-  test('fails with Taken while another process keeps the id, and leaves that entry alone', async () => {
+  test('registering fails with Taken while another process holds the id, and keeps that entry', async () => {
     await otherProcess().register('api', '1', 'first');
     expect(await failureOf(store.register('api', '1', 'second'))).toMatchObject({ code: 'Taken' });
     expect((await store.get('services/api/1')).entry?.json()).toBe('first');
   });
 
-  test('fails with Timeout if no member responds', async () => {
+  test('registering fails with Timeout if no member responds', async () => {
     connection.cut();
     expect(await failureOf(store.register('api', '1', ''))).toMatchObject({ code: 'Timeout', outcome: 'notApplied' });
   });
 
-  test('reports a denied write', async () => {
+  test('registering reports a denied write', async () => {
     basicStore.txn = () => Promise.reject(DENIED);
     await expect(store.register('api', '1', '')).rejects.toBe(DENIED);
   });
 
-  test('cannot be updated after close', async () => {
+  test('a registration cannot be updated after close', async () => {
     const registration = await store.register('api', '1', 'first');
     await registration.close();
     expect(await failureOf(registration.update('second'))).toMatchObject({ code: 'Misused' });
@@ -142,13 +142,13 @@ describe('a registration', () => {
 });
 
 describe('a rate limit', () => {
-  test('rejects all waiting calls if writing the permit is denied', async () => {
+  test('a rate limit rejects all waiting calls if writing the permit is denied', async () => {
     basicStore.txn = () => Promise.reject(DENIED);
     const limit = store.rateLimit('a', { limit: 1, per: '1s' });
     expect(await Promise.all([failureOf(limit.take()), failureOf(limit.take())])).toEqual([DENIED, DENIED]);
   });
 
-  test('serves a call that begins just after the only other one timed out', async () => {
+  test('a rate limit serves a call that begins just after the only other one timed out', async () => {
     const limit = store.rateLimit('a', { limit: 1, per: '10s' });
     await limit.take();
     connection.maxLatencyMs = 100;
@@ -161,32 +161,32 @@ describe('a rate limit', () => {
 describe('a value', () => {
   const options = { parse: Number, initial: 0 };
 
-  test('fails its readers with the error of a denied watch, including those that start later', async () => {
+  test('a denied watch fails all readers of a value, including those that start later', async () => {
     failWatches(DENIED);
     const value = await store.value('a', options);
     for (const _ of ['early', 'late']) await expect(value[Symbol.asyncIterator]().next()).rejects.toBe(DENIED);
     expect(value.isCurrent).toBe(false);
   });
 
-  test('yields its last change to a reader that starts after close, and then ends', async () => {
+  test('a value yields its last change to a reader that starts after close, and then ends', async () => {
     const value = await store.value('a', options);
     await value.update(() => 7);
     await value.close();
     await value.close();
-    const seen: number[] = [];
-    for await (const each of value) seen.push(each);
-    expect(seen).toEqual([7]);
+    const observed: number[] = [];
+    for await (const each of value) observed.push(each);
+    expect(observed).toEqual([7]);
   });
 });
 
 describe('breaker votes', () => {
   const vote = { observer: 'web/1', sequence: 1, forMs: 60_000 };
 
-  test('disappear when they are withdrawn', async () => {
+  test('votes disappear when they are withdrawn', async () => {
     const votes = store.breakerVotes();
     let current: readonly BreakerVote[] = [];
-    votes.watch('payments', (seen) => {
-      current = seen;
+    votes.watch('payments', (observed) => {
+      current = observed;
     });
     await votes.cast('payments', vote);
     await votes.cast('payments', { ...vote, observer: 'web/2' });
@@ -195,17 +195,17 @@ describe('breaker votes', () => {
     expect(current.map(({ observer }) => observer)).toEqual(['web/2']);
   });
 
-  test('are reported as an empty list when their watch is denied', async () => {
+  test('votes are reported as an empty list when their watch is denied', async () => {
     const votes = store.breakerVotes();
     await votes.cast('payments', vote);
     failWatches(DENIED);
     const counts: number[] = [];
-    votes.watch('payments', (seen) => void counts.push(seen.length));
+    votes.watch('payments', (observed) => void counts.push(observed.length));
     await clock.sleep(100);
     expect(counts).toEqual([1, 0]);
   });
 
-  test('have an unknown outcome if no member responds', async () => {
+  test('casting a vote has an unknown outcome if no member responds', async () => {
     connection.cut();
     const error = await failureOf(store.breakerVotes().cast('payments', vote));
     expect(error).toMatchObject({ code: 'Timeout', outcome: 'unknown' });
@@ -213,7 +213,7 @@ describe('breaker votes', () => {
 });
 
 describe('a schedule', () => {
-  test('does not run if its leader key was deleted while it waited', async () => {
+  test('a schedule does not run if its leader key was deleted while it waited', async () => {
     const stop = new AbortController();
     const tokens: number[] = [];
     const txn = basicStore.txn.bind(basicStore);
@@ -231,7 +231,7 @@ describe('a schedule', () => {
     expect(new Set(tokens).size).toBe(2);
   });
 
-  test('without onError emits a warning, and retries a failed cron run before the next run is due', async () => {
+  test('without onError, a failed cron run emits a warning and is retried before the next is due', async () => {
     const stop = new AbortController();
     const warning = new Promise<Error>((resolve) => process.once('warning', resolve));
     const hours: number[] = [];

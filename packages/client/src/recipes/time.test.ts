@@ -16,7 +16,7 @@ let server = new VirtualServer(clock);
 
 afterEach(() => clock.stop());
 
-function open(size: number) {
+function openClients(size: number) {
   clock = new VirtualClock();
   server = new VirtualServer(clock);
   return Array.from({ length: size }, () => {
@@ -30,7 +30,7 @@ async function isEmpty(store: Store, prefix: string): Promise<boolean> {
 }
 
 test('a lock survives an outage that is shorter than nine tenths of its lease', async () => {
-  const [{ store, process }] = open(1) as [ReturnType<typeof open>[0]];
+  const [{ store, process }] = openClients(1) as [ReturnType<typeof openClients>[0]];
   const held = await store.lock('index', { ttl: '30s' });
   process.cut();
   await clock.sleep(15 * SECOND);
@@ -41,79 +41,79 @@ test('a lock survives an outage that is shorter than nine tenths of its lease', 
 });
 
 test('if keep-alives go unanswered, the holder loses a lock before its successor acquires it', async () => {
-  const [one, two] = open(2) as [ReturnType<typeof open>[0], ReturnType<typeof open>[0]];
-  const held = await one.store.lock('index', { ttl: '30s' });
+  const [firstClient, secondClient] = openClients(2) as [ReturnType<typeof openClients>[0], ReturnType<typeof openClients>[0]];
+  const held = await firstClient.store.lock('index', { ttl: '30s' });
   let lostAtMs = 0;
   held.signal.addEventListener('abort', () => {
     lostAtMs = clock.monotonicMs();
   });
-  one.process.cut();
-  await two.store.lock('index');
+  firstClient.process.cut();
+  await secondClient.store.lock('index');
   expect(lostAtMs).toBeLessThanOrEqual(27 * SECOND);
   expect(lostAtMs).toBeGreaterThan(26 * SECOND);
   expect(clock.monotonicMs()).toBeGreaterThanOrEqual(30 * SECOND);
 });
 
 test('`release()` times out after 2 s without a response, and can be retried; disposing never throws', async () => {
-  const [one, two] = open(2) as [ReturnType<typeof open>[0], ReturnType<typeof open>[0]];
-  const held = await one.store.lock('index', { ttl: '1h' });
-  one.process.cut();
+  const [firstClient, secondClient] = openClients(2) as [ReturnType<typeof openClients>[0], ReturnType<typeof openClients>[0]];
+  const held = await firstClient.store.lock('index', { ttl: '1h' });
+  firstClient.process.cut();
   await expect(held.release()).rejects.toMatchObject({ code: 'NoAnswer', outcome: 'unknown' });
   await held[Symbol.asyncDispose]();
   expect(clock.monotonicMs()).toBe(4 * SECOND);
-  one.process.heal();
+  firstClient.process.heal();
   await held.release();
-  await two.store.lock('index', { timeout: 0 });
+  await secondClient.store.lock('index', { timeout: 0 });
 });
 
 test.each([
   ['a lock', (store: Store): Promise<AsyncDisposable> => store.lock('a', { ttl: '1h' })],
   ['an id', (store: Store): Promise<AsyncDisposable> => store.register('api', 'a', '', { ttl: '1h' })],
 ])('%s is soon free for the next waiter if its release went to an unresponsive member', async (_, acquire) => {
-  const [one, two] = open(2) as [ReturnType<typeof open>[0], ReturnType<typeof open>[0]];
-  const acquired = await acquire(one.store);
-  let silent = 2;
-  one.process.faultOf = (request) =>
-    request.type === 'leaseRevoke' && request.id !== 0n && silent-- > 0 ? 'silence' : 'none';
+  const [firstClient, secondClient] = openClients(2) as [ReturnType<typeof openClients>[0], ReturnType<typeof openClients>[0]];
+  const acquired = await acquire(firstClient.store);
+  let unansweredCall = 2;
+  firstClient.process.faultOf = (request) =>
+    request.type === 'leaseRevoke' && request.id !== 0n && unansweredCall-- > 0 ? 'silence' : 'none';
   await acquired[Symbol.asyncDispose]();
-  await acquire(two.store);
+  await acquire(secondClient.store);
   expect(clock.monotonicMs()).toBeLessThan(10 * SECOND);
 });
 
 test('work that still runs when the store closes keeps its lease, so that its successor does not overlap with it', async () => {
-  const [one, two] = open(2) as [ReturnType<typeof open>[0], ReturnType<typeof open>[0]];
+  const [firstClient, secondClient] = openClients(2) as [ReturnType<typeof openClients>[0], ReturnType<typeof openClients>[0]];
   let endedAtMs = 0;
-  const leading = one.store.lead('cron', async () => {
+  const leading = firstClient.store.lead('cron', async () => {
     await clock.sleep(6 * SECOND);
     endedAtMs = clock.monotonicMs();
   });
   await clock.sleep(SECOND);
-  await one.store.close();
+  await firstClient.store.close();
   expect(clock.monotonicMs()).toBe(3 * SECOND);
-  await two.store.lead('cron', () => expect(endedAtMs).toBe(6 * SECOND));
+  await secondClient.store.lead('cron', () => expect(endedAtMs).toBe(6 * SECOND));
   await leading;
 });
 
 test('closing waits 2 s for a lock that is still held, and not for a lost one', async () => {
-  const [one, two] = open(2) as [ReturnType<typeof open>[0], ReturnType<typeof open>[0]];
-  await one.store.lock('index');
-  await one.store.close();
+  const [firstClient, secondClient] = openClients(2) as [ReturnType<typeof openClients>[0], ReturnType<typeof openClients>[0]];
+  await firstClient.store.lock('index');
+  await firstClient.store.close();
   expect(clock.monotonicMs()).toBe(2 * SECOND);
-  const held = await two.store.lock('other');
-  await two.store.delete({ prefix: 'other/' });
+  const held = await secondClient.store.lock('other');
+  await secondClient.store.delete({ prefix: 'other/' });
   await clock.sleep(SECOND);
   expect(held.signal.aborted).toBe(true);
-  await two.store.close();
+  await secondClient.store.close();
   expect(clock.monotonicMs()).toBe(3 * SECOND);
 });
 
 test('a release wakes only the next waiter', async () => {
-  const clients = open(6);
+  const clients = openClients(6);
   const reads = clients.map(() => 0);
-  const waiting = clients.map(async ({ store, process }, at) => {
-    await clock.sleep(at * 10);
+  const waiting = clients.map(async ({ store, process }, index) => {
+    await clock.sleep(index * 10);
     process.faultOf = (request) => {
-      if (request.type === 'range') reads[at] = (reads[at] ?? 0) + 1;
+      if (request.type === 'range') reads[index] = (reads[index] ?? 0) + 1;
       return 'none';
     };
     return store.lock('index');
@@ -128,8 +128,8 @@ test('a release wakes only the next waiter', async () => {
 });
 
 test('a job that crashes its worker every time is dead-lettered', async () => {
-  const clients = open(4);
-  const [{ store }] = clients as [ReturnType<typeof open>[0]];
+  const clients = openClients(4);
+  const [{ store }] = clients as [ReturnType<typeof openClients>[0]];
   await store.queue('mail').add('x', { id: 'bad' });
   let attempts = 0;
   for (const { store, process } of clients) {
@@ -148,9 +148,9 @@ test('a job that crashes its worker every time is dead-lettered', async () => {
   expect(failed).toMatchObject({ id: 'bad', value: 'x', error: expect.stringContaining('3 times') });
 });
 
-test('jobs that run beside a poison job are not dead-lettered', async () => {
-  const clients = open(8);
-  const [{ store }] = clients as [ReturnType<typeof open>[0]];
+test('jobs that share a worker with a poison job are not dead-lettered', async () => {
+  const clients = openClients(8);
+  const [{ store }] = clients as [ReturnType<typeof openClients>[0]];
   for (const id of ['deadly', 'a', 'b', 'c']) await store.queue('mail').add(id, { id });
   const done: string[] = [];
   for (const { store, process } of clients) {
@@ -171,25 +171,25 @@ test('jobs that run beside a poison job are not dead-lettered', async () => {
   expect((await observer.queue('mail').failed()).map(({ id }) => id)).toEqual(['deadly']);
 });
 
-test('a worker starts no job that it has lost while another job blocked its process', async () => {
-  const [one] = open(1) as [ReturnType<typeof open>[0]];
-  for (const id of ['1', '2', '3']) await one.store.queue('mail').add('x', { id });
+test('a worker does not start jobs whose claims expired while another job blocked its process', async () => {
+  const [firstClient] = openClients(1) as [ReturnType<typeof openClients>[0]];
+  for (const id of ['1', '2', '3']) await firstClient.store.queue('mail').add('x', { id });
   const started: string[] = [];
   const block = ({ id, attempt }: { readonly id: string; readonly attempt: number }): void => {
     started.push(`${id}, attempt ${attempt}`);
     // The jump delays all timers, including those of the server.
     if (started.length === 1) clock.jump(60 * SECOND);
   };
-  void one.store.queue('mail').work(block, { concurrency: 3 });
+  void firstClient.store.queue('mail').work(block, { concurrency: 3 });
   await clock.sleep(120 * SECOND);
   expect(started).toEqual(['1, attempt 1', '1, attempt 2', '2, attempt 2', '3, attempt 2']);
 });
 
 test('jobs delayed by a day cause no writes while they wait', async () => {
-  const [{ store }] = open(1) as [ReturnType<typeof open>[0]];
+  const [{ store }] = openClients(1) as [ReturnType<typeof openClients>[0]];
   let started = 0;
   void store.queue('mail').work(() => void started++, { concurrency: 64 });
-  await Promise.all(Array.from({ length: 300 }, (_, at) => store.queue('mail').add(at, { after: '1d' })));
+  await Promise.all(Array.from({ length: 300 }, (_, index) => store.queue('mail').add(index, { after: '1d' })));
   // Waits for the leases of the adds' dedup keys to expire.
   await clock.sleep(HOUR);
   const { revision } = server;
@@ -200,7 +200,7 @@ test('jobs delayed by a day cause no writes while they wait', async () => {
 });
 
 test('an idle worker stops immediately, even if no member responds', async () => {
-  const [{ store, process }] = open(1) as [ReturnType<typeof open>[0]];
+  const [{ store, process }] = openClients(1) as [ReturnType<typeof openClients>[0]];
   const queue = store.queue('mail');
   for (const id of ['1', '2']) await queue.add('x', { id });
   const stop = new AbortController();
@@ -215,36 +215,36 @@ test.each([
   ['its signal', (stop: AbortController) => stop.abort()],
   ['the end of its store', (_: AbortController, store: Store) => void store.close()],
 ])('a worker starts no job after %s, and releases it to others', async (_, end) => {
-  const [one, two] = open(2) as [ReturnType<typeof open>[0], ReturnType<typeof open>[0]];
-  await two.store.queue('mail').add('x');
+  const [firstClient, secondClient] = openClients(2) as [ReturnType<typeof openClients>[0], ReturnType<typeof openClients>[0]];
+  await secondClient.store.queue('mail').add('x');
   const stop = new AbortController();
-  one.process.faultOf = ({ type }) => {
+  firstClient.process.faultOf = ({ type }) => {
     // Stops the worker at its first transaction, before it can start the job.
-    if (type === 'txn') end(stop, one.store);
+    if (type === 'txn') end(stop, firstClient.store);
     return 'none';
   };
   const started: string[] = [];
-  await one.store.queue('mail').work(() => void started.push('too late'), { signal: stop.signal });
-  void two.store.queue('mail').work(({ attempt }) => void started.push(`attempt ${attempt}`));
+  await firstClient.store.queue('mail').work(() => void started.push('too late'), { signal: stop.signal });
+  void secondClient.store.queue('mail').work(({ attempt }) => void started.push(`attempt ${attempt}`));
   await clock.sleep(SECOND);
   expect(started).toEqual(['attempt 1']);
 });
 
 test('the entry of a service that died disappears with its lease', async () => {
-  const [one, two] = open(2) as [ReturnType<typeof open>[0], ReturnType<typeof open>[0]];
-  await one.store.register('api', '1', 'here');
+  const [firstClient, secondClient] = openClients(2) as [ReturnType<typeof openClients>[0], ReturnType<typeof openClients>[0]];
+  await firstClient.store.register('api', '1', 'here');
   await clock.sleep(HOUR);
-  expect(await isEmpty(two.store, 'services/')).toBe(false);
-  one.process.pause(HOUR);
+  expect(await isEmpty(secondClient.store, 'services/')).toBe(false);
+  firstClient.process.pause(HOUR);
   await clock.sleep(11 * SECOND);
-  expect(await isEmpty(two.store, 'services/')).toBe(true);
+  expect(await isEmpty(secondClient.store, 'services/')).toBe(true);
   // The process was only paused, so it registers again.
   await clock.sleep(HOUR);
-  expect(await isEmpty(two.store, 'services/')).toBe(false);
+  expect(await isEmpty(secondClient.store, 'services/')).toBe(false);
 });
 
 test('a value reports when it may be stale', async () => {
-  const [{ store, process }] = open(1) as [ReturnType<typeof open>[0]];
+  const [{ store, process }] = openClients(1) as [ReturnType<typeof openClients>[0]];
   const limit = await store.value('limit', { parse: Number, initial: 1 });
   await clock.sleep(HOUR);
   expect(limit.isCurrent).toBe(true);
@@ -257,27 +257,27 @@ test('a value reports when it may be stale', async () => {
 });
 
 test('a transaction that times out reports its total timeout, or Conflict if it had conflicted', async () => {
-  const [one, two] = open(2) as [ReturnType<typeof open>[0], ReturnType<typeof open>[0]];
+  const [firstClient, secondClient] = openClients(2) as [ReturnType<typeof openClients>[0], ReturnType<typeof openClients>[0]];
   let isSilent = false;
-  one.process.faultOf = ({ type }) => (isSilent && type === 'txn' ? 'silence' : 'none');
+  firstClient.process.faultOf = ({ type }) => (isSilent && type === 'txn' ? 'silence' : 'none');
   const add = (work: () => Promise<unknown>) =>
-    one.store.transact(async (t) => {
+    firstClient.store.transact(async (t) => {
       await t.get('a');
       await work();
       t.put('a', '1');
     });
-  const interfered = add(async () => {
+  const conflictingCall = add(async () => {
     await clock.sleep(2 * SECOND);
-    await two.store.put('a', '2');
+    await secondClient.store.put('a', '2');
   });
-  await expect(interfered).rejects.toMatchObject({ code: 'Conflict', outcome: 'notApplied' });
+  await expect(conflictingCall).rejects.toMatchObject({ code: 'Conflict', outcome: 'notApplied' });
   isSilent = true;
-  const silent = add(() => clock.sleep(SECOND));
-  await expect(silent).rejects.toMatchObject({ outcome: 'unknown', message: expect.stringContaining('5000 ms') });
+  const unansweredCall = add(() => clock.sleep(SECOND));
+  await expect(unansweredCall).rejects.toMatchObject({ outcome: 'unknown', message: expect.stringContaining('5000 ms') });
 });
 
 test('an update that was written never fails with the outcome notApplied', async () => {
-  const [{ store, process }] = open(1) as [ReturnType<typeof open>[0]];
+  const [{ store, process }] = openClients(1) as [ReturnType<typeof openClients>[0]];
   const count = await store.value('count', { parse: Number, initial: 0 });
   let isWritten = false;
   process.faultOf = ({ type }) => {
@@ -286,7 +286,7 @@ test('an update that was written never fails with the outcome notApplied', async
     isWritten ||= type === 'txn';
     return 'none';
   };
-  await expect(count.update((now) => now + 1)).rejects.toMatchObject({ code: 'Timeout', outcome: 'unknown' });
+  await expect(count.update((current) => current + 1)).rejects.toMatchObject({ code: 'Timeout', outcome: 'unknown' });
   process.faultOf = () => 'none';
   process.heal();
   await clock.sleep(5 * SECOND);
@@ -294,19 +294,19 @@ test('an update that was written never fails with the outcome notApplied', async
 });
 
 test('an add that is in flight when the store closes fails with an unknown outcome', async () => {
-  const [one, two] = open(2) as [ReturnType<typeof open>[0], ReturnType<typeof open>[0]];
-  one.process.faultOf = ({ type }) => (type === 'txn' ? 'lateEffect' : 'none');
-  const adding = one.store.queue('mail').add('x', { id: '1' });
+  const [firstClient, secondClient] = openClients(2) as [ReturnType<typeof openClients>[0], ReturnType<typeof openClients>[0]];
+  firstClient.process.faultOf = ({ type }) => (type === 'txn' ? 'lateEffect' : 'none');
+  const adding = firstClient.store.queue('mail').add('x', { id: '1' });
   const failed = expect(adding).rejects.toMatchObject({ code: 'Closed', outcome: 'unknown' });
   await clock.sleep(10);
-  await one.store.close();
+  await firstClient.store.close();
   await failed;
   await clock.sleep(5 * SECOND);
-  expect(await two.store.queue('mail').add('x', { id: '1' })).toMatchObject({ isNew: false });
+  expect(await secondClient.store.queue('mail').add('x', { id: '1' })).toMatchObject({ isNew: false });
 });
 
 test('a job is added in time even if the first member that gets it is unresponsive', async () => {
-  const [{ store, process }] = open(1) as [ReturnType<typeof open>[0]];
+  const [{ store, process }] = openClients(1) as [ReturnType<typeof openClients>[0]];
   let isSilent = true;
   process.faultOf = ({ type }) => {
     if (type !== 'txn' || !isSilent) return 'none';
@@ -320,7 +320,7 @@ test.each([
   ['a permit', (store: Store) => store.rateLimit('api', { limit: 1, per: '1s' }).take()],
   ['a delayed job', (store: Store) => store.queue('mail').add('x', { after: '1s' })],
 ])('%s is written although its first lease has expired', async (_, write) => {
-  const [{ store, process }] = open(1) as [ReturnType<typeof open>[0]];
+  const [{ store, process }] = openClients(1) as [ReturnType<typeof openClients>[0]];
   process.maxLatencyMs = 50;
   let isPaused = false;
   process.faultOf = ({ type }) => {
@@ -332,7 +332,7 @@ test.each([
 });
 
 test('the id of a finished job is deduplicated for a day', async () => {
-  const [{ store }] = open(1) as [ReturnType<typeof open>[0]];
+  const [{ store }] = openClients(1) as [ReturnType<typeof openClients>[0]];
   const queue = store.queue('mail');
   await queue.add('x', { id: '1' });
   void queue.work(() => undefined);
@@ -344,7 +344,7 @@ test('the id of a finished job is deduplicated for a day', async () => {
 });
 
 test('a failed job is retried with exponential backoff: 1 s, 2 s, 4 s …', async () => {
-  const [{ store }] = open(1) as [ReturnType<typeof open>[0]];
+  const [{ store }] = openClients(1) as [ReturnType<typeof openClients>[0]];
   await store.queue('mail').add('x');
   const started: number[] = [];
   const fail = (): never => {
@@ -353,25 +353,25 @@ test('a failed job is retried with exponential backoff: 1 s, 2 s, 4 s …', asyn
   };
   void store.queue('mail').work(fail, { attempts: 6 });
   await clock.sleep(120 * SECOND);
-  const waits = started.slice(1).map((ms, at) => (ms - (started[at] ?? 0)) / SECOND);
-  expect(waits).toHaveLength(5);
-  for (const [at, wait] of waits.entries()) {
+  const delays = started.slice(1).map((ms, index) => (ms - (started[index] ?? 0)) / SECOND);
+  expect(delays).toHaveLength(5);
+  for (const [index, wait] of delays.entries()) {
     // Leases count whole seconds, and the server checks them twice a second.
-    expect(wait).toBeGreaterThanOrEqual(0.75 * 2 ** at);
-    expect(wait).toBeLessThanOrEqual(1.25 * 2 ** at + 2);
+    expect(wait).toBeGreaterThanOrEqual(0.75 * 2 ** index);
+    expect(wait).toBeLessThanOrEqual(1.25 * 2 ** index + 2);
   }
   expect(await store.queue('mail').failed()).toMatchObject([{ value: 'x', error: 'always' }]);
 });
 
 test.each([
-  ['with workers, whatever leader changes do to leases', true],
+  ['with workers, even if leader changes extend leases', true],
   ['without workers until then', false],
 ])('a job delayed by an hour starts on time: %s', async (_, hasWorkers) => {
-  const [one, two] = open(2) as [ReturnType<typeof open>[0], ReturnType<typeof open>[0]];
-  await one.store.queue('mail').add('x', { after: '1h' });
+  const [firstClient, secondClient] = openClients(2) as [ReturnType<typeof openClients>[0], ReturnType<typeof openClients>[0]];
+  await firstClient.store.queue('mail').add('x', { after: '1h' });
   let startedMs = 0;
   const work = (): void => {
-    for (const { store } of [one, two]) {
+    for (const { store } of [firstClient, secondClient]) {
       void store.queue('mail').work(() => {
         startedMs = clock.monotonicMs();
       });
@@ -394,19 +394,19 @@ test.each([
 });
 
 test('the rate limit `mail` does not count the permits of limits named `mail/N`', async () => {
-  const [parent, ...children] = open(6) as [ReturnType<typeof open>[0], ...ReturnType<typeof open>];
-  const busy = children.map(async ({ store }, at) => {
-    const limit = store.rateLimit(`mail/${at}`, { limit: 50, per: '10m' });
+  const [parent, ...children] = openClients(6) as [ReturnType<typeof openClients>[0], ...ReturnType<typeof openClients>];
+  const childCalls = children.map(async ({ store }, index) => {
+    const limit = store.rateLimit(`mail/${index}`, { limit: 50, per: '10m' });
     for (let call = 0; call < 50; call++) await limit.take({ timeout: '1s' });
   });
   const limit = parent.store.rateLimit('mail', { limit: 5, per: '10m' });
   for (let call = 0; call < 5; call++) await limit.take({ timeout: '1s' });
-  await Promise.all(busy);
+  await Promise.all(childCalls);
   await expect(limit.take({ timeout: '1m' })).rejects.toMatchObject({ code: 'Timeout' });
 });
 
 test('the id of a discarded job is free again, unless a later job has it', async () => {
-  const [{ store }] = open(1) as [ReturnType<typeof open>[0]];
+  const [{ store }] = openClients(1) as [ReturnType<typeof openClients>[0]];
   const queue = store.queue<string>('orders');
   const stop = new AbortController();
   await queue.addAll(['a', 'b'].map((id) => ({ value: 'wrong', id })));
@@ -426,52 +426,52 @@ test('the id of a discarded job is free again, unless a later job has it', async
 });
 
 test('a schedule keeps its cadence when another process takes over', async () => {
-  const [one, two] = open(2) as [ReturnType<typeof open>[0], ReturnType<typeof open>[0]];
+  const [firstClient, secondClient] = openClients(2) as [ReturnType<typeof openClients>[0], ReturnType<typeof openClients>[0]];
   const runs: number[] = [];
-  for (const { store } of [one, two]) {
+  for (const { store } of [firstClient, secondClient]) {
     void store.schedule('report', () => void runs.push(clock.monotonicMs()), { every: '1h' });
   }
   await clock.sleep(2.5 * HOUR);
   expect(runs).toHaveLength(3);
-  one.process.pause(24 * HOUR);
+  firstClient.process.pause(24 * HOUR);
   await clock.sleep(HOUR);
-  two.process.pause(1);
-  one.process.cut();
+  secondClient.process.pause(1);
+  firstClient.process.cut();
   await clock.sleep(HOUR);
   expect(runs).toHaveLength(5);
-  for (const [at, ms] of runs.entries()) expect(Math.abs(ms - at * HOUR)).toBeLessThan(SECOND);
+  for (const [index, ms] of runs.entries()) expect(Math.abs(ms - index * HOUR)).toBeLessThan(SECOND);
 });
 
 test('an unfinished scheduled run is rerun as soon as another process takes over', async () => {
-  const [one, two] = open(2) as [ReturnType<typeof open>[0], ReturnType<typeof open>[0]];
+  const [firstClient, secondClient] = openClients(2) as [ReturnType<typeof openClients>[0], ReturnType<typeof openClients>[0]];
   const runs: number[] = [];
-  const die = (): Promise<never> => {
-    one.process.pause(100 * HOUR);
+  const hangForever = (): Promise<never> => {
+    firstClient.process.pause(100 * HOUR);
     return new Promise(() => undefined);
   };
-  void one.store.schedule('report', die, { every: '24h' });
+  void firstClient.store.schedule('report', hangForever, { every: '24h' });
   await clock.sleep(SECOND);
-  void two.store.schedule('report', () => void runs.push(clock.monotonicMs()), { every: '24h' });
+  void secondClient.store.schedule('report', () => void runs.push(clock.monotonicMs()), { every: '24h' });
   await clock.sleep(23 * HOUR);
   expect(runs).toHaveLength(1);
   expect(runs[0]).toBeLessThan(20 * SECOND);
 });
 
 test('a failed scheduled run is retried after 1 s, 2 s, 4 s …, and then returns to its schedule', async () => {
-  const [{ store }] = open(1) as [ReturnType<typeof open>[0]];
+  const [{ store }] = openClients(1) as [ReturnType<typeof openClients>[0]];
   const runs: number[] = [];
   const fail = (): void => {
     if (runs.push(clock.monotonicMs()) <= 4) throw new Error('away');
   };
   void store.schedule('report', fail, { every: '1h', onError: () => undefined });
   await clock.sleep(1.5 * HOUR);
-  const waits = runs.slice(1).map((ms, at) => (ms - (runs[at] ?? 0)) / SECOND);
-  expect(waits.map((wait) => Math.round(Math.log2(wait)))).toEqual([0, 1, 2, 3, Math.round(Math.log2(3_600))]);
+  const delays = runs.slice(1).map((ms, index) => (ms - (runs[index] ?? 0)) / SECOND);
+  expect(delays.map((wait) => Math.round(Math.log2(wait)))).toEqual([0, 1, 2, 3, Math.round(Math.log2(3_600))]);
 });
 
 test('services stay listed during an outage, and until they have had time to register again', async () => {
-  const [caller, ...services] = open(4) as [ReturnType<typeof open>[0], ...ReturnType<typeof open>];
-  for (const [at, { store }] of services.entries()) await store.register('api', String(at), '');
+  const [caller, ...services] = openClients(4) as [ReturnType<typeof openClients>[0], ...ReturnType<typeof openClients>];
+  for (const [index, { store }] of services.entries()) await store.register('api', String(index), '');
   const seen: string[] = [];
   let isOld: boolean | undefined;
   void (async () => {

@@ -22,17 +22,17 @@ interface ValueContext extends RecipeContext {
 /** Caches the newest valid value of a key. */
 export async function value<T>(context: ValueContext, key: string, options: Options<T>): Promise<Value<T>> {
   keyBytes(key);
-  const resolved = checkOptions('value', options, ['parse', 'initial', 'onInvalid']);
+  const checkedOptions = checkOptions('value', options, ['parse', 'initial', 'onInvalid']);
   checkFunction(options.parse, 'The option parse of value');
   // The first read is not retried, so the call fails if no member responds.
-  return new WatchedValue(context, key, resolved, await context.store.get(key));
+  return new WatchedValue(context, key, checkedOptions, await context.store.get(key));
 }
 
 class WatchedValue<T> implements Value<T> {
   readonly #context: ValueContext;
   readonly #key: string;
   readonly #options: Options<T>;
-  readonly #ended = new AbortController();
+  readonly #stopController = new AbortController();
   readonly #readers = new Set<LatestValue<T>>();
   #value: T;
   #revision = 0;
@@ -41,7 +41,7 @@ class WatchedValue<T> implements Value<T> {
   /** Revision of the store up to which changes are known. */
   #seenRevision = 0;
   #hasChanged = false;
-  #end: { readonly error?: unknown } | null = null;
+  #termination: { readonly error?: unknown } | null = null;
 
   constructor(context: ValueContext, key: string, options: Options<T>, { entry, revision }: GetResult) {
     this.#context = context;
@@ -63,22 +63,22 @@ class WatchedValue<T> implements Value<T> {
   }
 
   get isCurrent(): boolean {
-    return this.#end === null && this.#context.probe.isCurrent;
+    return this.#termination === null && this.#context.probe.isCurrent;
   }
 
   async update(change: (value: T) => T): Promise<T> {
     checkFunction(change, 'The argument of update, which returns the new value,');
-    const written = await this.#context.transact(
-      async (t) => {
-        const json = toJson(change(this.#parseOrThrow(await t.get(this.#key))));
-        t.put(this.#key, json);
+    const newValue = await this.#context.transact(
+      async (transaction) => {
+        const json = toJson(change(this.#parseOrThrow(await transaction.get(this.#key))));
+        transaction.put(this.#key, json);
         // Parsing before the commit keeps an invalid value out of the store.
         return this.#options.parse(JSON.parse(json));
       },
       { once: true },
     );
     await this.#readBack();
-    return written;
+    return newValue;
   }
 
   /** Reads the key again, so that the caller sees its own write. */
@@ -98,7 +98,7 @@ class WatchedValue<T> implements Value<T> {
   async *[Symbol.asyncIterator](): AsyncGenerator<T, void, void> {
     const latest = new LatestValue<T>();
     if (this.#hasChanged) latest.set(this.#value);
-    if (this.#end !== null) latest.end(this.#end);
+    if (this.#termination !== null) latest.end(this.#termination);
     this.#readers.add(latest);
     try {
       yield* latest;
@@ -118,12 +118,12 @@ class WatchedValue<T> implements Value<T> {
   async #follow(): Promise<void> {
     const { closing } = this.#context;
     const onClose = (): void => this.#finish({ error: closing.reason });
-    closing.addEventListener('abort', onClose, { once: true, signal: this.#ended.signal });
+    closing.addEventListener('abort', onClose, { once: true, signal: this.#stopController.signal });
     try {
       await listAndWatch(
         this.#context,
         singleKeySpan(this.#key),
-        { signal: this.#ended.signal },
+        { signal: this.#stopController.signal },
         (state, revision, changed) => {
           // After a restore, the store may be at an earlier revision.
           if (revision >= this.#seenRevision || changed === null) this.#apply(state.get(this.#key) ?? null, revision);
@@ -135,9 +135,9 @@ class WatchedValue<T> implements Value<T> {
   }
 
   #finish(end: { readonly error?: unknown }): void {
-    if (this.#end !== null) return;
-    this.#end = end;
-    this.#ended.abort();
+    if (this.#termination !== null) return;
+    this.#termination = end;
+    this.#stopController.abort();
     this.#context.probe.removeKey(this.#key);
     for (const reader of this.#readers) reader.end(end);
   }
@@ -166,8 +166,8 @@ class WatchedValue<T> implements Value<T> {
     try {
       return this.#options.parse(entry.json());
     } catch (cause) {
-      const why = `\`parse\` rejects the value of ${this.#key}, perhaps because a newer program wrote it.`;
-      throw new ClientError('Conflict', 'notApplied', `${why} Nothing was changed. Update this program.`, { cause });
+      const reason = `\`parse\` rejects the value of ${this.#key}, perhaps because a newer program wrote it.`;
+      throw new ClientError('Conflict', 'notApplied', `${reason} Nothing was changed. Update this program.`, { cause });
     }
   }
 }

@@ -23,7 +23,7 @@ import { startLegacyAdmission } from './groups.ts';
 const MAX_PAGE = 256;
 /** How far ahead a read looks, which is also an idle worker's polling interval. */
 const LOOKAHEAD_MS = 60_000;
-/** The priority of each of `LegacyKeys.lanes`, from 0 for high. */
+/** The priority rank (0 is the highest) of each folder in `LegacyKeys.lanes`. */
 const LANE_RANKS = [0, 1, 1, 2];
 const NORMAL_RANK = 1;
 
@@ -41,14 +41,14 @@ export class LegacyConverter {
   readonly #index: ReadyIndex;
   readonly #alarm: Alarm;
   readonly #cursors: readonly FolderCursor[];
-  readonly #first: FirstLayout;
+  readonly #firstLayout: FirstLayout;
   /** When the second layout may have a ready job, by the wall clock. */
   #readyMs = 0;
   /** Timestamp of the second layout's oldest ready job of normal priority. */
   #oldestMs = Number.POSITIVE_INFINITY;
   /**
-   * Position of the last converted job in each layout that has more ready jobs. Index entries beyond it must wait until
-   * those are converted.
+   * For each legacy layout that has more ready jobs, the position of its last converted job. Index entries beyond it
+   * must wait until the rest are converted.
    */
   #barriers: string[] = [];
   /** The size of the largest job of the last batch. */
@@ -61,7 +61,7 @@ export class LegacyConverter {
     this.#index = index;
     this.#alarm = alarm;
     this.#cursors = lanes.map((lane) => new FolderCursor(lane));
-    this.#first = new FirstLayout(scope, alarm.ring);
+    this.#firstLayout = new FirstLayout(scope, alarm.ring);
     const admission = startLegacyAdmission(scope);
     // Adjacent folders share a watch.
     for (const span of [{ from: wakeups, to: folderEnd(due) }, { prefix: high }, { from: low, to: folderEnd(next) }]) {
@@ -78,15 +78,15 @@ export class LegacyConverter {
     const { clock } = this.#scope.context;
     this.#barriers = [];
     if (this.#readyMs <= clock.wallMs()) await this.#write(await this.#readSecondLayout(count));
-    await this.#first.loaded;
-    if (this.#first.hasJobs) {
+    await this.#firstLayout.loaded;
+    if (this.#firstLayout.hasJobs) {
       const front = this.#index.lanes()[NORMAL_RANK]?.[0]?.entry.sortKey;
       const frontMs = Math.min(
         clock.wallMs(),
         this.#oldestMs,
         front === undefined ? Number.POSITIVE_INFINITY : parseTimestamp(front),
       );
-      const batch = this.#first.take(count, frontMs);
+      const batch = this.#firstLayout.take(count, frontMs);
       const last = batch.findLast(({ sortKey }) => parseDueMs(sortKey) === 0);
       if (batch.length === count && last !== undefined) this.#barriers.push(toOrderKey(NORMAL_RANK, last.sortKey));
       await this.#write(batch);
@@ -119,28 +119,28 @@ export class LegacyConverter {
       this.#cursors.map((cursor) => ({ cursor, limit, toMs, keysOnly: true })),
     );
     const nowMs = context.clock.wallMs();
-    const found = pages.flatMap(({ entries }, at) =>
-      entries.map(({ key }) => ({ key, sortKey: extractSortKey(key), rank: LANE_RANKS[at] ?? 0 })),
+    const candidates = pages.flatMap(({ entries }, laneIndex) =>
+      entries.map(({ key }) => ({ key, sortKey: extractSortKey(key), rank: LANE_RANKS[laneIndex] ?? 0 })),
     );
-    this.#readyMs = Math.min(this.#readyMs, ...found.map(({ sortKey }) => parseDueMs(sortKey)));
-    const ready = found.filter(({ sortKey }) => parseDueMs(sortKey) <= nowMs);
+    this.#readyMs = Math.min(this.#readyMs, ...candidates.map(({ sortKey }) => parseDueMs(sortKey)));
+    const readyJobs = candidates.filter(({ sortKey }) => parseDueMs(sortKey) <= nowMs);
     this.#oldestMs = Math.min(
-      ...ready.filter(({ rank }) => rank === NORMAL_RANK).map(({ sortKey }) => parseTimestamp(sortKey)),
+      ...readyJobs.filter(({ rank }) => rank === NORMAL_RANK).map(({ sortKey }) => parseTimestamp(sortKey)),
     );
     const shardOrder = ({ sortKey }: { readonly sortKey: string }): number =>
       Number(ownerRank(sortKey, registration.size) !== registration.rank);
-    ready.sort((a, b) => a.rank - b.rank || shardOrder(a) - shardOrder(b) || (a.sortKey < b.sortKey ? -1 : 1));
-    const chosen = ready.slice(0, Math.min(count, Math.ceil((8 * MAX_BATCH_BYTES) / this.#jobBytes)));
-    if (chosen.length === 0) return [];
-    if (ready.length > chosen.length || pages.some(({ more }) => more)) {
+    readyJobs.sort((a, b) => a.rank - b.rank || shardOrder(a) - shardOrder(b) || (a.sortKey < b.sortKey ? -1 : 1));
+    const selectedJobs = readyJobs.slice(0, Math.min(count, Math.ceil((8 * MAX_BATCH_BYTES) / this.#jobBytes)));
+    if (selectedJobs.length === 0) return [];
+    if (readyJobs.length > selectedJobs.length || pages.some(({ more }) => more)) {
       this.#barriers.push(
-        chosen
+        selectedJobs
           .map(({ rank, sortKey }) => toOrderKey(rank, sortKey))
           .sort()
           .at(-1) as string,
       );
     }
-    const reads = chosen.map(({ key }) => get(key));
+    const reads = selectedJobs.map(({ key }) => get(key));
     const read = await readAtomically(context, signal, reads);
     const stored = read.flatMap(({ entries }) => entries);
     this.#jobBytes = Math.max(1, ...stored.map(({ bytes }) => bytes.length));
@@ -167,14 +167,14 @@ export class LegacyConverter {
     readonly entry: JobEntry | null;
   } {
     const { context, keys } = this.#scope;
-    const { value, turn, attempt, crashes, error, ...head } = job;
+    const { value, turn, attempt, crashes, error, ...fields } = job;
     if (job.key !== undefined && turn === undefined) {
       const join = keys.legacy.join(sortKey, job.key, JSON.stringify(job));
       return { operation: when(conditions, [removal, ...join]), entry: null };
     }
     const { entry: created, payload } = createJob(
       keys,
-      { ...head, turn, sortKey, json: JSON.stringify(value ?? null) },
+      { ...fields, turn, sortKey, json: JSON.stringify(value ?? null) },
       false,
     );
     const entry: JobEntry = {

@@ -26,7 +26,7 @@ function startLegacyServer(): { readonly server: VirtualServer; readonly claim: 
   return { server, claim };
 }
 
-test('workers run legacy jobs when they are due, even beside a legacy worker', async () => {
+test('workers run legacy jobs when they are due, even while a legacy worker runs', async () => {
   const { server, claim } = startLegacyServer();
   const stores = [1, 2].map(() => withRecipes(embeddedStore(server.connect(), { clock }), clock));
   const [store] = stores as [(typeof stores)[0]];
@@ -39,7 +39,7 @@ test('workers run legacy jobs when they are due, even beside a legacy worker', a
     });
   }
   for (let minute = 0; minute < 10; minute++) {
-    for (let beat = 0; beat < 12; beat++) {
+    for (let heartbeat = 0; heartbeat < 12; heartbeat++) {
       server.keepAlive(claim);
       await clock.sleep(5 * SECOND);
     }

@@ -70,7 +70,7 @@ export class FirstLayout {
   readonly #scope: WorkerScope;
   #state: State = new Map();
   /** Prefixes of the jobs not yet visited since the last listing, newest first. */
-  #remaining: string[] = [];
+  #unvisitedPrefixes: string[] = [];
   #hasChanged = false;
 
   constructor(scope: WorkerScope, onChange: () => void) {
@@ -95,15 +95,15 @@ export class FirstLayout {
     const { context, keys, sortKeys } = this.#scope;
     const batch: Convertible[] = [];
     while (batch.length < count) {
-      if (this.#remaining.length === 0 && this.#hasChanged && batch.length === 0) {
-        this.#remaining = firstLayoutPrefixes(keys.legacy.first, this.#state.values()).reverse();
+      if (this.#unvisitedPrefixes.length === 0 && this.#hasChanged && batch.length === 0) {
+        this.#unvisitedPrefixes = firstLayoutPrefixes(keys.legacy.first, this.#state.values()).reverse();
         this.#hasChanged = false;
       }
-      const prefix = this.#remaining.pop();
+      const prefix = this.#unvisitedPrefixes.pop();
       if (prefix === undefined) break;
-      const found = parseFirstLayoutJob(keys.legacy.first, prefix, this.#state);
-      if (found === null || found.isClaimed || found.waitMs === null) continue;
-      const { job, value, waitMs, conditions } = found;
+      const parsedJob = parseFirstLayoutJob(keys.legacy.first, prefix, this.#state);
+      if (parsedJob === null || parsedJob.isClaimed || parsedJob.waitMs === null) continue;
+      const { job, value, waitMs, conditions } = parsedJob;
       // `+` sorts before the separators of all other sort keys.
       const readySortKey = `${formatTime(frontMs)}+${formatTime(value.createRevision)}${sortKeys.nextSuffix()}`;
       const sortKey =

@@ -21,13 +21,13 @@ export function startLegacyAdmission(scope: WorkerScope): Alarm {
   const alarm = startDuty(scope, async () => {
     const isFromStart = from === wakeups;
     const { entries, more } = await read(scope, { from, to: folderEnd(wakeups) }, WAKE_UPS_PER_READ);
-    const found = [...new Set(entries.map((entry) => entry.key.slice(wakeups.length, entry.key.lastIndexOf('/'))))];
-    const groups = found.slice(0, GROUPS_IN_FLIGHT);
+    const pendingGroups = [...new Set(entries.map((entry) => entry.key.slice(wakeups.length, entry.key.lastIndexOf('/'))))];
+    const groups = pendingGroups.slice(0, GROUPS_IN_FLIGHT);
     // Round-robin: each read continues after the last group, so that busy groups cannot starve those later in the alphabet.
-    from = more || found.length > groups.length ? folderEnd(`${wakeups}${groups.at(-1)}/`) : wakeups;
+    from = more || pendingGroups.length > groups.length ? folderEnd(`${wakeups}${groups.at(-1)}/`) : wakeups;
     if (entries.length === 0) return isFromStart ? Number.POSITIVE_INFINITY : 'again';
-    const committed = await Promise.all(groups.map((group) => admit(scope, group)));
-    return committed.includes(true) ? 'again' : 0;
+    const commitResults = await Promise.all(groups.map((group) => admit(scope, group)));
+    return commitResults.includes(true) ? 'again' : 0;
   });
   alarm.ring();
   return alarm;
@@ -43,7 +43,7 @@ async function admit(scope: WorkerScope, group: string): Promise<boolean> {
     `${legacy.wakeups}${group}/`,
   ];
   const markerKey = `${keys.backlogged}${group}`;
-  const [slots, marker, waiting] = await Promise.all([
+  const [slots, marker, backlogPage] = await Promise.all([
     get(scope, slotsKey),
     get(scope, markerKey),
     read(scope, { prefix: backlog }, 1),
@@ -54,23 +54,23 @@ async function admit(scope: WorkerScope, group: string): Promise<boolean> {
     return commit(scope, conditions, [del({ prefix: wakeups })]);
   const previousSlots = slots?.text.split(',') ?? [];
   const completionWakeUps = await Promise.all(previousSlots.map((sortKey) => get(scope, `${wakeups}${sortKey}`)));
-  const inUse = previousSlots.filter((_, at) => completionWakeUps[at] === null);
+  const inUse = previousSlots.filter((_, index) => completionWakeUps[index] === null);
   // Each of these jobs writes another wake-up when it finishes.
   conditions.push(...inUse.map((sortKey) => key(`${wakeups}${sortKey}`).isAbsent()));
   const operations: Operation[] = [];
-  const [first] = waiting.entries;
-  const isBacklogUnchanged = unchangedSince({ prefix: backlog }, waiting.revision);
+  const [nextEntry] = backlogPage.entries;
+  const isBacklogUnchanged = unchangedSince({ prefix: backlog }, backlogPage.revision);
   let hasFreeSlot = false;
-  if (first === undefined) conditions.push(isBacklogUnchanged);
+  if (nextEntry === undefined) conditions.push(isBacklogUnchanged);
   // Admit a job only if the current layout has no backlog for this group, because its jobs were added earlier.
   else if (marker === null) {
-    const sortKey = extractSortKey(first.key);
-    const job = { ...parseLegacyJob(first), turn: sortKey };
+    const sortKey = extractSortKey(nextEntry.key);
+    const job = { ...parseLegacyJob(nextEntry), turn: sortKey };
     const { atOnce = 1 } = job;
     if (inUse.length < atOnce) {
-      hasFreeSlot = inUse.push(sortKey) < atOnce && waiting.more;
-      conditions.push(isUnchanged(first.key, first));
-      operations.push(del(first.key), put(legacy.waiting(job, sortKey), JSON.stringify(job)));
+      hasFreeSlot = inUse.push(sortKey) < atOnce && backlogPage.more;
+      conditions.push(isUnchanged(nextEntry.key, nextEntry));
+      operations.push(del(nextEntry.key), put(legacy.waiting(job, sortKey), JSON.stringify(job)));
       // Delete the wake-up that was written when the job was added, or it would be mistaken for the job's completion.
       if (hasFreeSlot) operations.push(del(`${wakeups}${sortKey}`), legacy.putWakeUp(group, 'more'));
       // Without this condition, the wake-up of a concurrently added job would be deleted although a slot is free.

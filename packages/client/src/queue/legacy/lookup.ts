@@ -1,4 +1,7 @@
-/** Finds and lists the jobs that are still in a legacy layout. */
+/**
+ * Finds and lists the jobs that are still in a legacy storage layout: the first (`first-layout.ts`) or the second
+ * (`format.ts`).
+ */
 import { del, put } from '../../store/operations.ts';
 import type { BasicStore, Entry } from '../../store/types.ts';
 import { markerKey, progressKey } from '../claims.ts';
@@ -24,21 +27,21 @@ export class LegacyLookup {
   /** May read all waiting jobs of the second layout, which has no index by id. */
   async findWaiting(id: string, nowMs: number): Promise<WaitingJob | null> {
     const { ids, legacy } = this.#keys;
-    const [old] = await this.#firstLayout(`${legacy.first}${encodeURIComponent(id)}/`);
-    if (old !== undefined && !old.isClaimed) {
-      return this.#waitingJob(firstLayoutView(old, nowMs), old.job, {
-        conditions: old.conditions,
-        operations: [del({ prefix: old.prefix })],
+    const [firstLayoutJob] = await this.#readFirstLayout(`${legacy.first}${encodeURIComponent(id)}/`);
+    if (firstLayoutJob !== undefined && !firstLayoutJob.isClaimed) {
+      return this.#toWaitingJob(firstLayoutView(firstLayoutJob, nowMs), firstLayoutJob.job, {
+        conditions: firstLayoutJob.conditions,
+        operations: [del({ prefix: firstLayoutJob.prefix })],
       });
     }
     // Fast path: most jobs are still under the key at which they were added.
-    const added = await this.#store.get(`${ids}${encodeURIComponent(id)}`);
-    const likely = await Promise.all(legacy.lanes.map((lane) => this.#store.get(`${lane}${added.entry?.text ?? id}`)));
+    const dedupRead = await this.#store.get(`${ids}${encodeURIComponent(id)}`);
+    const directReads = await Promise.all(legacy.lanes.map((lane) => this.#store.get(`${lane}${dedupRead.entry?.text ?? id}`)));
     // Folders are scanned in the order in which jobs pass through them, so that a job that moves meanwhile is still
     // found.
     const folders = [legacy.due, legacy.backlog, legacy.next, legacy.high, legacy.low];
     for (const entries of [
-      likely.flatMap(({ entry }) => entry ?? []),
+      directReads.flatMap(({ entry }) => entry ?? []),
       ...folders.map((folder) => this.#scan(folder)),
     ]) {
       for await (const stored of entries) {
@@ -48,13 +51,16 @@ export class LegacyLookup {
           conditions: [isUnchanged(stored.key, stored)],
           operations: [del(stored.key), ...legacy.releaseSlot(job)],
         };
-        return this.#waitingJob(toJobView(job, extractSortKey(stored.key)), job, removal);
+        return this.#toWaitingJob(toJobView(job, extractSortKey(stored.key)), job, removal);
       }
     }
     return null;
   }
 
-  /** Returns the first jobs of each folder. Those in `backlog` wait for a slot of their group. */
+  /**
+   * Returns the first waiting jobs. Those in `backlog` wait for a slot of their group; those in `front` are ready or
+   * delayed.
+   */
   async waiting(limit: number, nowMs: number): Promise<{ readonly front: JobView[]; readonly backlog: JobView[] }> {
     const { lanes, backlog: backlogFolder, first } = this.#keys.legacy;
     const list = async (folder: string): Promise<JobView[]> => {
@@ -65,7 +71,7 @@ export class LegacyLookup {
       return views;
     };
     const [firstLayoutJobs, backlog, ...fronts] = await Promise.all([
-      this.#firstLayout(first),
+      this.#readFirstLayout(first),
       list(backlogFolder),
       ...lanes.map(list),
     ]);
@@ -77,7 +83,7 @@ export class LegacyLookup {
     const { claims, first } = this.#keys.legacy;
     const [{ entries }, firstLayoutJobs] = await Promise.all([
       this.#store.range({ prefix: claims }),
-      this.#firstLayout(first),
+      this.#readFirstLayout(first),
     ]);
     // The first layout counts an attempt when it starts.
     const claimed = firstLayoutJobs
@@ -86,21 +92,21 @@ export class LegacyLookup {
     return [...claimed, ...parseLegacyClaims(entries)];
   }
 
-  #waitingJob(view: JobView, found: LegacyJob, removal: Removal): WaitingJob {
+  #toWaitingJob(view: JobView, job: LegacyJob, removal: Removal): WaitingJob {
     const { legacy } = this.#keys;
     const reschedule = (afterMs: number): Removal => {
       const sortKey = this.#sortKeys.create(afterMs);
       // As in the current layout, a job whose backoff is cut short keeps its slot.
       const operations =
-        found.turn !== undefined && isNoLater(sortKey, view.sortKey)
-          ? [del(legacy.waiting(found, view.sortKey)), put(legacy.waiting(found, sortKey), JSON.stringify(found))]
-          : [...removal.operations, ...legacy.add(sortKey, found, JSON.stringify({ ...found, turn: undefined }))];
+        job.turn !== undefined && isNoLater(sortKey, view.sortKey)
+          ? [del(legacy.waiting(job, view.sortKey)), put(legacy.waiting(job, sortKey), JSON.stringify(job))]
+          : [...removal.operations, ...legacy.add(sortKey, job, JSON.stringify({ ...job, turn: undefined }))];
       return { conditions: removal.conditions, operations };
     };
     return { view, removal, reschedule };
   }
 
-  async #firstLayout(prefix: string): Promise<FirstLayoutJob[]> {
+  async #readFirstLayout(prefix: string): Promise<FirstLayoutJob[]> {
     const folder = this.#keys.legacy.first;
     const state = new Map<string, Entry>();
     for await (const stored of this.#scan(prefix)) state.set(stored.key, stored);
@@ -109,8 +115,8 @@ export class LegacyLookup {
     );
   }
 
-  #scan(folder: string, expected?: number): AsyncGenerator<Entry, void, void> {
-    return scanFolder((span, limit) => this.#store.range(span, { limit }), folder, expected);
+  #scan(folder: string, maxNeeded?: number): AsyncGenerator<Entry, void, void> {
+    return scanFolder((span, limit) => this.#store.range(span, { limit }), folder, maxNeeded);
   }
 }
 

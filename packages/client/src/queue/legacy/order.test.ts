@@ -15,8 +15,8 @@ test.each(
     { layout, workers: 1, jobMs: 5, priority: 'low', maxEarly: 0 } as const,
     { layout, workers: 4, jobMs: 50, priority: 'normal', maxEarly: 60 } as const,
   ]),
-)('a backlog of the $layout layout starts before newer jobs: $workers workers, $jobMs ms, $priority', async (shape) => {
-  const { layout, workers, jobMs, priority, maxEarly } = shape;
+)('a backlog of the $layout layout starts before newer jobs: $workers workers, $jobMs ms, $priority', async (testCase) => {
+  const { layout, workers, jobMs, priority, maxEarly } = testCase;
   const clock = new VirtualClock();
   onTestFinished(() => clock.stop());
   const server = new VirtualServer(clock);
@@ -45,5 +45,5 @@ test.each(
   await Promise.all(
     Array.from({ length: workers }, () => connect().queue<number>('a').work(handler, { signal: stop.signal })),
   );
-  expect(Math.max(...started.map((value, at) => value - at))).toBeLessThanOrEqual(maxEarly);
+  expect(Math.max(...started.map((value, index) => value - index))).toBeLessThanOrEqual(maxEarly);
 });

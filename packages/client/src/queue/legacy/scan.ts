@@ -3,21 +3,23 @@ import type { Entry, RangeResult, Span } from '../../store/types.ts';
 import { folderEnd } from '../keys.ts';
 
 /**
- * The size of the first page. Later pages grow as far as the job sizes allow, because the store counts the whole folder
- * on every read.
+ * The size of the first page. Later pages grow as far as the job sizes allow, because the store counts all keys of the
+ * prefix on every read.
  */
 const FIRST_PAGE = 100;
 const PAGE_BYTES = 2_000_000;
 
-/** Yields the folder's entries in order. `expected` is the maximum number that the caller needs. */
+/**
+ * Yields the entries under the key prefix `folder` in order. `maxNeeded` is the maximum number that the caller needs.
+ */
 export async function* scanFolder(
   readPage: (span: Span, limit: number) => Promise<RangeResult>,
   folder: string,
-  expected = FIRST_PAGE,
+  maxNeeded = FIRST_PAGE,
 ): AsyncGenerator<Entry, void, void> {
   const to = folderEnd(folder);
   let from = folder;
-  for (let limit = Math.min(expected, FIRST_PAGE); ; ) {
+  for (let limit = Math.min(maxNeeded, FIRST_PAGE); ; ) {
     const { entries, more } = await readPage({ from, to }, limit);
     yield* entries;
     const last = entries.at(-1);

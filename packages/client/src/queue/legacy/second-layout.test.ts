@@ -93,7 +93,7 @@ test.each([1, 4])(
       if (value === 'ann 2' && attempt === 1) throw new Error('once');
     };
     const stop = new AbortController();
-    const working = Array.from({ length: workers }, () =>
+    const workerRuns = Array.from({ length: workers }, () =>
       connect().queue<string>('mail').work(handler, { signal: stop.signal }),
     );
     await clock.sleep(HOUR - 10 * SECOND);
@@ -101,13 +101,13 @@ test.each([1, 4])(
     expect(startedMatching(/ann|running/)).toEqual(['running, again', 'ann 2', 'ann 2, again', 'ann 3', 'ann 4']);
     expect(startedMatching(/bob|retried/)).toEqual(['retried, again', 'bob 2', 'bob 3']);
     expect(startedMatching(/cy/)).toEqual(['cy 1', 'cy 2', 'cy 3', 'cy later']);
-    const plain = startedMatching(/high|first|second|third|low|hour/);
+    const ungrouped = startedMatching(/high|first|second|third|low|hour/);
     const expected = ['high', 'first', 'second', 'third', 'low'];
-    expect(workers === 1 ? plain : plain.toSorted()).toEqual(workers === 1 ? expected : expected.toSorted());
+    expect(workers === 1 ? ungrouped : ungrouped.toSorted()).toEqual(workers === 1 ? expected : expected.toSorted());
     await clock.sleep(15 * SECOND);
     expect(started.at(-1)).toBe('in an hour');
     stop.abort();
-    await Promise.all(working);
+    await Promise.all(workerRuns);
     expect((await keysBelow('')).filter((key) => !key.startsWith('ids/'))).toEqual(['failed/given%20up']);
   },
 );
@@ -115,7 +115,7 @@ test.each([1, 4])(
 test('producers write the second layout only while one of its workers is registered', async () => {
   const addAll = async (): Promise<void> => {
     await queue.add('plain');
-    await store.transact((t) => queue.add('in a transaction', { key: 'dee', transaction: t }));
+    await store.transact((transaction) => queue.add('in a transaction', { key: 'dee', transaction }));
     await queue.add('replacing', { id: `${server.revision}`, replace: true });
   };
   await store.put('queues/mail/workers/5ea0', '');
@@ -142,7 +142,7 @@ test('a job added while a legacy worker restarted is not overtaken by later jobs
   await queue.add('cy 3', { key: 'cy' });
   await store.put('queues/mail/workers/5ea0', '');
   await queue.add('cy 4', { key: 'cy' });
-  await store.transact((t) => queue.add('cy 5', { key: 'cy', transaction: t }));
+  await store.transact((transaction) => queue.add('cy 5', { key: 'cy', transaction }));
   expect(await keysBelow('lines/cy/')).toEqual([]);
   const started: string[] = [];
   void queue.work(({ value }) => void started.push(value));
@@ -161,9 +161,9 @@ test('a legacy job whose backoff is cut short stays first in its group (Q5)', as
 test.each([
   ['cancel', () => queue.cancel('cy 2'), []],
   ['replace', () => queue.add('cy 4', { id: 'cy 2', key: 'cy', replace: true }), ['cy 4']],
-])('%s removes the waiting jobs of an id from both layouts (Q11)', async (_, change, left) => {
+])('%s removes the waiting jobs of an id from both layouts (Q11)', async (_, change, remainingValues) => {
   await store.delete('queues/mail/ids/cy%202');
   await queue.add('cy 3', { id: 'cy 2' });
   await change();
-  expect((await queue.waiting()).filter(({ id }) => id === 'cy 2').map(({ value }) => value)).toEqual(left);
+  expect((await queue.waiting()).filter(({ id }) => id === 'cy 2').map(({ value }) => value)).toEqual(remainingValues);
 });

@@ -72,14 +72,14 @@ test('the due times of random patterns in random zones match a minute-by-minute 
   const property = fc.property(cases, ({ timeZone, year, which, patterns, askedMinutes }) => {
     const minutes = minutesAroundChange(timeZone, year, which);
     const [startMs, endMs] = [minutes[0]?.ms ?? 0, minutes.at(-1)?.ms ?? 0];
-    const jumps = minutes.filter(({ localMs }, at) => at > 0 && localMs - (minutes[at - 1]?.localMs ?? 0) !== MINUTE);
+    const jumps = minutes.filter(({ localMs }, index) => index > 0 && localMs - (minutes[index - 1]?.localMs ?? 0) !== MINUTE);
     const queryTimes = [
       ...askedMinutes.map((minute) => startMs + minute * MINUTE),
       ...jumps.flatMap(({ ms }) => [-61, -30, -1, 0, 1, 29, 59, 60].map((minute) => ms + minute * MINUTE)),
     ].filter((ms) => ms > startMs);
     for (const { text, matches } of patterns) {
       let reachedMs = minutes[0]?.localMs ?? 0;
-      const due = minutes.filter(({ localMs }) => {
+      const dueMinutes = minutes.filter(({ localMs }) => {
         let isDue = false;
         for (; reachedMs < localMs; reachedMs += MINUTE) isDue ||= matches(new Date(reachedMs + MINUTE));
         return isDue;
@@ -87,7 +87,7 @@ test('the due times of random patterns in random zones match a minute-by-minute 
       const { nextInMs } = cronTimetable(text, timeZone);
       const times = queryTimes.flatMap((ms) => [ms - 1, ms]);
       const actual = times.map((ms) => ms + nextInMs(ms)).map((ms) => (ms > endMs ? undefined : ms));
-      expect(actual, text).toEqual(times.map((ms) => due.find((each) => each.ms > ms)?.ms));
+      expect(actual, text).toEqual(times.map((ms) => dueMinutes.find((each) => each.ms > ms)?.ms));
     }
   });
   fc.assert(property, { numRuns: 30, endOnFailure: true });

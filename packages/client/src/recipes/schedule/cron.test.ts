@@ -65,15 +65,15 @@ test.each<ScheduleTimes>([
   { every: '1d' },
 ])(
   'a schedule changed from %j to a new pattern does not run on deployment, but catches up on later runs',
-  async (before) => {
+  async (oldTimes) => {
     const { start, runs } = scheduleAt('2030-01-01T07:00Z', { cron: '0 8 * * *' });
-    const old = start(0, before);
+    const oldProcess = start(0, oldTimes);
     await clock.sleep(5 * HOUR);
-    await old.store.close();
+    await oldProcess.store.close();
     runs.length = 0;
-    const deployed = start();
+    const newProcess = start();
     await clock.sleep(HOUR);
-    await deployed.store.close();
+    await newProcess.store.close();
     await clock.sleep(24 * HOUR);
     start();
     await clock.sleep(HOUR);

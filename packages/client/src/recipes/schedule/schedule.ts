@@ -23,7 +23,7 @@ const FIRST_RETRY_MS = 1_000;
 const UNFINISHED = 0;
 
 /** Stored in a second key, because older versions expect only the time of the last run in the schedule's key. */
-interface Details {
+interface ScheduleDetails {
   readonly definition: string;
   /** The due time of the run that is unfinished. */
   readonly dueMs?: number | undefined;
@@ -46,21 +46,21 @@ export async function schedule(
   });
   const { signal, ttl = DEFAULT_TTL_MS, onError = (error) => warn(name, error) } = options;
   const ttlMs = milliseconds(ttl, 'The option ttl of schedule');
-  const times = await createTimetable(options);
-  const runner = new ScheduleRunner(asLongRunning(context), `schedules/${name}`, times, work);
-  const until = new LinkedController(context.closing, signal);
+  const timetable = await createTimetable(options);
+  const runner = new ScheduleRunner(asLongRunning(context), `schedules/${name}`, timetable, work);
+  const stopController = new LinkedController(context.closing, signal);
   try {
-    while (!until.signal.aborted) {
-      const acquireOptions = { signal: until.signal, ttlMs, value: '', sharesPrefix: true };
+    while (!stopController.signal.aborted) {
+      const acquireOptions = { signal: stopController.signal, ttlMs, value: '', sharesPrefix: true };
       await campaign(context, runner.key, (term) => runner.serve(term), acquireOptions);
       if (runner.failure === null) return;
       const { error } = runner.failure;
       notify('onError of schedule', () => onError(error));
       // During the backoff another process can take over, in case the failure is local to this one.
-      await runner.backOff(until.signal);
+      await runner.backOff(stopController.signal);
     }
   } finally {
-    until.release();
+    stopController.release();
   }
 }
 
@@ -106,11 +106,11 @@ class ScheduleRunner {
   readonly #work: (run: ScheduledRun) => unknown;
   #retries = 0;
 
-  constructor(context: RecipeContext, key: string, times: Timetable, work: (run: ScheduledRun) => unknown) {
+  constructor(context: RecipeContext, key: string, timetable: Timetable, work: (run: ScheduledRun) => unknown) {
     this.key = key;
     this.#detailsKey = `${key}\0details`;
     this.#context = context;
-    this.#timetable = times;
+    this.#timetable = timetable;
     this.#work = work;
   }
 
@@ -139,13 +139,13 @@ class ScheduleRunner {
     }
   }
 
-  async #read(signal: AbortSignal): Promise<{ readonly lastMs: number | null; readonly details: Details | null }> {
+  async #read(signal: AbortSignal): Promise<{ readonly lastMs: number | null; readonly details: ScheduleDetails | null }> {
     const reads = [get(this.key), get(this.#detailsKey)];
     const { read } = await retryUntilAnswered(this.#context, signal, (limits) =>
       this.#context.store.txn([], reads, [], limits),
     );
-    const [last, details] = read.map(({ entries }) => entries[0]);
-    return { lastMs: last === undefined ? null : Number(last.text), details: details?.json<Details>() ?? null };
+    const [lastRunEntry, details] = read.map(({ entries }) => entries[0]);
+    return { lastMs: lastRunEntry === undefined ? null : Number(lastRunEntry.text), details: details?.json<ScheduleDetails>() ?? null };
   }
 
   async backOff(signal: AbortSignal): Promise<void> {
@@ -164,13 +164,13 @@ class ScheduleRunner {
 
   /** Returns whether the run completed. */
   async #run(term: Ownership, dueMs: number): Promise<boolean> {
-    const tracked = new TrackedSignal(term.signal);
+    const trackedSignal = new TrackedSignal(term.signal);
     const run: ScheduledRun = {
       dueMs,
       token: term.token,
       held: term.held,
       get signal() {
-        return tracked.access();
+        return trackedSignal.access();
       },
       release: () => term.release(),
       [Symbol.asyncDispose]: () => term[Symbol.asyncDispose](),
@@ -178,7 +178,7 @@ class ScheduleRunner {
     try {
       await this.#work(run);
       this.#retries = 0;
-      return !tracked.mayHaveInterrupted;
+      return !trackedSignal.mayHaveInterrupted;
     } catch (error) {
       // An error after an interruption does not count as a failure.
       if (!term.signal.aborted) this.failure = { error };
@@ -187,7 +187,7 @@ class ScheduleRunner {
   }
 
   async #write(term: Ownership, lastMs: number, dueMs: number | undefined, signal = term.signal): Promise<boolean> {
-    const details: Details = { definition: this.#timetable.definition, dueMs };
+    const details: ScheduleDetails = { definition: this.#timetable.definition, dueMs };
     const changes = [put(this.key, String(lastMs)), put(this.#detailsKey, JSON.stringify(details))];
     const { succeeded } = await retryUntilAnswered(this.#context, signal, (limits) =>
       this.#context.store.txn([term.held], changes, [], limits),

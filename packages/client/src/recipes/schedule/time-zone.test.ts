@@ -31,23 +31,23 @@ test.each([
     const format = new Intl.DateTimeFormat('sv', { timeZone, dateStyle: 'short', timeStyle: 'short' });
     const startMs = Date.parse(day);
     const instants = Array.from({ length: 3 * 96 }, (_, step) => startMs + step * STEP);
-    const locals = instants.map((ms) => Date.parse(`${format.format(ms)}Z`));
+    const localTimes = instants.map((ms) => Date.parse(`${format.format(ms)}Z`));
     for (const [pattern, matches] of PATTERNS) {
-      let reachedMs = locals[0] ?? 0;
-      const due = instants.filter((_, at) => {
+      let reachedMs = localTimes[0] ?? 0;
+      const dueTimes = instants.filter((_, index) => {
         let isDue = false;
-        while (reachedMs < (locals[at] ?? 0)) {
+        while (reachedMs < (localTimes[index] ?? 0)) {
           reachedMs += STEP;
           isDue ||= matches(new Date(reachedMs).getUTCHours(), new Date(reachedMs).getUTCMinutes());
         }
         return isDue;
       });
       const { nextInMs } = cronTimetable(pattern, timeZone);
-      const queryTimes = instants.flatMap((ms) => [ms, ms + STEP - 1]).filter((ms) => ms < (due.at(-1) ?? 0));
+      const queryTimes = instants.flatMap((ms) => [ms, ms + STEP - 1]).filter((ms) => ms < (dueTimes.at(-1) ?? 0));
       expect(
         queryTimes.map((ms) => ms + nextInMs(ms)),
         pattern,
-      ).toEqual(queryTimes.map((ms) => due.find((dueMs) => dueMs > ms)));
+      ).toEqual(queryTimes.map((ms) => dueTimes.find((dueMs) => dueMs > ms)));
     }
   },
 );

@@ -1,11 +1,11 @@
 /** Checks the names and values that programs pass to recipes. */
 import { misused, typeOf } from '../../support/error.ts';
 
-export function checkName(name: string, what: string): void {
+export function checkName(name: string, subject: string): void {
   if (typeof name !== 'string' || name === '')
-    throw misused(`${what} needs a name, which is ${typeOf(name)}. Use a non-empty string.`);
+    throw misused(`${subject} needs a name, which is ${typeOf(name)}. Use a non-empty string.`);
   if (!name.isWellFormed())
-    throw misused(`${what} has a name with a lone surrogate, which UTF-8 cannot store. Use toWellFormed().`);
+    throw misused(`${subject} has a name with a lone surrogate, which UTF-8 cannot store. Use toWellFormed().`);
 }
 
 export function toJson(value: unknown): string {

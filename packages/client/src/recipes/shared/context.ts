@@ -4,7 +4,10 @@ import type { Clock } from '../../support/clock.ts';
 import { ClientError, type ErrorCode } from '../../support/error.ts';
 import { LinkedController } from '../../support/linked-controller.ts';
 
-/** The state that all recipes of one store share. */
+/**
+ * The state that all recipes of one store share. A recipe is a higher-level feature built on the basic key-value calls,
+ * such as a lock or a queue.
+ */
 export interface RecipeContext {
   readonly store: BasicStore;
   readonly clock: Clock;
@@ -26,11 +29,11 @@ export function asLongRunning(context: RecipeContext): RecipeContext {
 
 /** Makes closing the store wait for `work`, for at most 2 s. */
 export function track<T>({ pendingWork }: RecipeContext, work: Promise<T>): Promise<T> {
-  const ended = work.then(
-    () => void pendingWork.delete(ended),
-    () => void pendingWork.delete(ended),
+  const settled = work.then(
+    () => void pendingWork.delete(settled),
+    () => void pendingWork.delete(settled),
   );
-  pendingWork.add(ended);
+  pendingWork.add(settled);
   return work;
 }
 
@@ -42,7 +45,7 @@ export function track<T>({ pendingWork }: RecipeContext, work: Promise<T>): Prom
  * Other errors reach the program, unless the recipe handles them. Retrying them would hide wrong credentials,
  * certificates or permissions.
  */
-const RECOVERY: Readonly<Partial<Record<ErrorCode, 'transient' | 'needsOperator'>>> = {
+const RECOVERY_BY_CODE: Readonly<Partial<Record<ErrorCode, 'transient' | 'needsOperator'>>> = {
   NoAnswer: 'transient',
   NoLeader: 'transient',
   Timeout: 'transient',
@@ -61,10 +64,10 @@ const MAX_ATTEMPT_TIMEOUT_MS = 20_000;
 /** Whether to retry a request that failed with this error. */
 export function isRetryable(
   error: unknown,
-  { isLongRunning: isLasting = false }: Pick<RecipeContext, 'isLongRunning'> = {},
+  { isLongRunning = false }: Pick<RecipeContext, 'isLongRunning'> = {},
 ): boolean {
-  const recovery = error instanceof ClientError ? RECOVERY[error.code] : undefined;
-  return recovery === 'transient' || (recovery === 'needsOperator' && isLasting);
+  const recovery = error instanceof ClientError ? RECOVERY_BY_CODE[error.code] : undefined;
+  return recovery === 'transient' || (recovery === 'needsOperator' && isLongRunning);
 }
 
 /**
@@ -107,18 +110,18 @@ export async function withDeadline<T>(
   { signal, timeoutMs, timeoutError }: Deadline,
   work: (signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
-  const wait = new LinkedController(closing, signal);
+  const controller = new LinkedController(closing, signal);
   if (timeoutMs !== null) {
-    void clock.sleep(timeoutMs, wait.signal).then(() => {
-      if (!wait.signal.aborted) wait.abort(timeoutError());
+    void clock.sleep(timeoutMs, controller.signal).then(() => {
+      if (!controller.signal.aborted) controller.abort(timeoutError());
     });
   }
   try {
-    return await work(wait.signal);
+    return await work(controller.signal);
   } finally {
-    wait.release();
+    controller.release();
     // Cancels the timer. Without a reason, `abort` would create an error, which costs more than everything else here.
-    wait.abort(null);
+    controller.abort(null);
   }
 }
 

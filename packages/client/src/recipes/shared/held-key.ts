@@ -5,15 +5,18 @@ import { ClientError } from '../../support/error.ts';
 
 /** A key on a lease that gives its owner an exclusive right: a lock, leadership, or a worker's claims. */
 export class HeldKey {
-  /** The fencing token: the key's creation revision, which is higher than that of every earlier owner's key. */
+  /**
+   * The fencing token: the key's creation revision, which is higher than that of every earlier owner's key. The related
+   * `held` is a transaction condition that is true while this owner still has the key.
+   */
   readonly token: number;
   /** Aborted when the key may be gone, or when one of `abortSources` is aborted. */
   readonly signal: AbortSignal;
   readonly held: Condition;
   readonly #key: string;
   readonly #lease: Lease;
-  readonly #ended = new AbortController();
-  readonly #released = new AbortController();
+  readonly #abortController = new AbortController();
+  readonly #releaseController = new AbortController();
   #isDeleted = false;
   /** Whether `signal` is final: it was aborted, or the owner has started to release the key. */
   #isSettled = false;
@@ -24,11 +27,11 @@ export class HeldKey {
     this.#key = name;
     this.#lease = lease;
     // Reading `lease.lost.aborted` makes the lease check its expiry against the clock.
-    this.signal = checkedSignal(this.#ended, () => void (this.#isSettled || lease.lost.aborted));
+    this.signal = checkedSignal(this.#abortController, () => void (this.#isSettled || lease.lost.aborted));
     for (const source of [lease.lost, ...abortSources]) {
-      const end = (): void => this.#end(source?.reason);
-      source?.addEventListener('abort', end, { once: true, signal: this.#released.signal });
-      if (source?.aborted === true) end();
+      const onAbort = (): void => this.#abort(source?.reason);
+      source?.addEventListener('abort', onAbort, { once: true, signal: this.#releaseController.signal });
+      if (source?.aborted === true) onAbort();
     }
   }
 
@@ -46,14 +49,14 @@ export class HeldKey {
 
   /** Aborted when the owner has released or lost the key. */
   get released(): AbortSignal {
-    return this.#released.signal;
+    return this.#releaseController.signal;
   }
 
   /** Must be called when another client has deleted the key. */
   onDeleted(): void {
     this.#isDeleted = true;
     const message = `${this.#key} was deleted, or its lease was revoked. Another process may have taken over.`;
-    this.#end(new ClientError('LeaseLost', 'notApplied', message));
+    this.#abort(new ClientError('LeaseLost', 'notApplied', message));
   }
 
   /** Must be called before the owner deletes the key, so that the deletion does not abort `signal`. */
@@ -63,15 +66,15 @@ export class HeldKey {
 
   onReleased(): void {
     this.#isSettled = true;
-    this.#released.abort();
+    this.#releaseController.abort();
   }
 
-  #end(reason: unknown): void {
+  #abort(reason: unknown): void {
     if (this.#isSettled) return;
     // Set the flag first, because reading `signal.aborted` would otherwise call this method again.
     this.#isSettled = true;
-    this.#ended.abort(reason);
+    this.#abortController.abort(reason);
     // A lost key needs no release.
-    if (this.isLost) this.#released.abort();
+    if (this.isLost) this.#releaseController.abort();
   }
 }

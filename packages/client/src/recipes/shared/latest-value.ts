@@ -4,7 +4,7 @@ import { WakeUpSignal } from './wake-up-signal.ts';
 export class LatestValue<T> implements AsyncIterableIterator<T, void, void> {
   readonly #wakeUp = new WakeUpSignal();
   #value: { readonly value: T } | null = null;
-  #end: { readonly error?: unknown } | null = null;
+  #termination: { readonly error?: unknown } | null = null;
 
   set(value: T): void {
     this.#value = { value };
@@ -13,7 +13,7 @@ export class LatestValue<T> implements AsyncIterableIterator<T, void, void> {
 
   /** Ends the iteration, with an error if one is given. A pending value is delivered first. */
   end(end: { readonly error?: unknown } = {}): void {
-    this.#end ??= end;
+    this.#termination ??= end;
     this.#wakeUp.notify();
   }
 
@@ -22,11 +22,11 @@ export class LatestValue<T> implements AsyncIterableIterator<T, void, void> {
   }
 
   async next(): Promise<IteratorResult<T, void>> {
-    while (this.#value === null && this.#end === null) await this.#wakeUp.wait();
+    while (this.#value === null && this.#termination === null) await this.#wakeUp.wait();
     const next = this.#value;
     this.#value = null;
     if (next !== null) return { done: false, value: next.value };
-    if (this.#end !== null && 'error' in this.#end) throw this.#end.error;
+    if (this.#termination !== null && 'error' in this.#termination) throw this.#termination.error;
     return { done: true, value: undefined };
   }
 

@@ -20,7 +20,7 @@ export function grantLease(context: RecipeContext, { signal, ttlMs, isRenewed = 
     try {
       return await unlessAborted(lease, signal);
     } catch (error) {
-      lease.then((unwanted) => revokeInBackground(context, unwanted)).catch(() => undefined);
+      lease.then((lateLease) => revokeInBackground(context, lateLease)).catch(() => undefined);
       throw error;
     }
   });

@@ -1,4 +1,7 @@
-/** List and watch: reads a span once, and keeps the copy current by watching from that revision on. */
+/**
+ * The list-and-watch pattern: reads a key range (a span) once, and keeps the copy current by watching from that
+ * revision on.
+ */
 import { afterKey, spanOf } from '../../store/operations.ts';
 import type { Bytes, Change, Entry, RangeResult, Span } from '../../store/types.ts';
 import { Backoff } from '../../support/backoff.ts';
@@ -72,9 +75,9 @@ async function readAll(context: RecipeContext, span: Span, signal: AbortSignal):
   let from: Bytes = first;
   let revision = 0;
   for (;;) {
-    const rest: Span = to === null || to.length === 0 ? { from } : { from, to };
+    const remainingSpan: Span = to === null || to.length === 0 ? { from } : { from, to };
     const options = { signal, limit: PAGE_SIZE, ...(revision === 0 ? {} : { revision }) };
-    const page: RangeResult = await retryUntilAnswered(context, signal, () => store.range(rest, options));
+    const page: RangeResult = await retryUntilAnswered(context, signal, () => store.range(remainingSpan, options));
     if (revision === 0) revision = page.revision;
     for (const entry of page.entries) state.set(entry.key, entry);
     const last = page.entries.at(-1);
@@ -93,23 +96,23 @@ function mustRelist(error: unknown): boolean {
  */
 export function waitForDeletion(
   context: RecipeContext,
-  which: string | Span,
+  keyOrSpan: string | Span,
   revision: number,
   signal: AbortSignal,
 ): Promise<void> {
-  return waitForChange(context, which, revision, signal, ({ type }) => type === 'delete');
+  return waitForChange(context, keyOrSpan, revision, signal, ({ type }) => type === 'delete');
 }
 
 /** Like `waitForDeletion`, for any change that matches. */
 export async function waitForChange(
   { store, clock }: RecipeContext,
-  which: string | Span,
+  keyOrSpan: string | Span,
   revision: number,
   signal: AbortSignal,
   matches: (change: Change) => boolean,
 ): Promise<void> {
   try {
-    for await (const change of store.watch(which, { from: revision + 1, signal })) if (matches(change)) return;
+    for await (const change of store.watch(keyOrSpan, { from: revision + 1, signal })) if (matches(change)) return;
   } catch (error) {
     if (mustRelist(error)) return;
     if (!isRetryable(error)) throw error;

@@ -15,7 +15,10 @@ export class TrackedSignal {
     return this.#signal;
   }
 
-  /** A handler that never accessed the signal has run to completion. */
+  /**
+   * Whether the handler may have returned early because of an abort. A handler that never accessed the signal has run
+   * to completion.
+   */
   get mayHaveInterrupted(): boolean {
     return this.#wasAccessed && this.#signal.aborted;
   }

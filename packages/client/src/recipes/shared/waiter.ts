@@ -28,7 +28,7 @@ export interface AcquireOptions {
    * them forever.
    */
   readonly sharesPrefix?: boolean | undefined;
-  /** Aborts the signal of the resulting `Ownership`. */
+  /** When this signal is aborted, so is the signal of the resulting `Ownership`. */
   readonly until?: AbortSignal | undefined;
 }
 
@@ -37,11 +37,11 @@ export async function acquire(context: RecipeContext, name: string, options: Acq
   const { signal } = options;
   for (;;) {
     const lease = await grantLease(context, options);
-    const wait = new LinkedController(signal, lease.lost);
+    const waitController = new LinkedController(signal, lease.lost);
     try {
-      const found = await new Waiter(context, name, lease, options).waitUntilFirst(wait.signal);
+      const result = await new Waiter(context, name, lease, options).waitUntilFirst(waitController.signal);
       // Reading `aborted` checks the clock, because the lease may have expired during a process pause.
-      if (found !== null && !lease.lost.aborted) return new Ownership(context, found, lease, options.until);
+      if (result !== null && !lease.lost.aborted) return new Ownership(context, result, lease, options.until);
     } catch (error) {
       const isLeaseLost = lease.lost.aborted || (error instanceof ClientError && error.code === 'LeaseLost');
       if (signal.aborted || !isLeaseLost) {
@@ -49,7 +49,7 @@ export async function acquire(context: RecipeContext, name: string, options: Acq
         throw signal.aborted ? abortError(signal) : error;
       }
     } finally {
-      wait.release();
+      waitController.release();
     }
     revokeInBackground(context, lease);
   }
@@ -80,19 +80,19 @@ class Waiter {
   async waitUntilFirst(signal: AbortSignal): Promise<WaiterEntry | null> {
     const { store } = this.#context;
     const span = { prefix: `${this.#name}/` };
-    let found = await this.#join(signal);
+    let result = await this.#join(signal);
     for (;;) {
-      const ownEntry = found.entries.find((entry) => entry.key === this.#key);
+      const ownEntry = result.entries.find((entry) => entry.key === this.#key);
       if (ownEntry === undefined) return null;
       const { holders = 1, isTryOnly = false } = this.#options;
-      const earlier = this.#predecessors(ownEntry, found);
-      if (earlier.length < holders) return { entry: ownEntry, revision: found.revision };
+      const predecessors = this.#findPredecessors(ownEntry, result);
+      if (predecessors.length < holders) return { entry: ownEntry, revision: result.revision };
       if (isTryOnly) throw acquireTimeoutError(this.#name);
       // Each waiter watches only its predecessor, which avoids a thundering herd. With several holders, any of them may
       // leave, so it watches all keys.
-      const watchTarget = holders === 1 ? (earlier.at(-1) as Entry).key : span;
-      await waitForDeletion(this.#context, watchTarget, found.revision, signal);
-      found = await retryUntilAnswered(this.#context, signal, () => store.range(span, { signal }));
+      const watchTarget = holders === 1 ? (predecessors.at(-1) as Entry).key : span;
+      await waitForDeletion(this.#context, watchTarget, result.revision, signal);
+      result = await retryUntilAnswered(this.#context, signal, () => store.range(span, { signal }));
     }
   }
 
@@ -101,16 +101,16 @@ class Waiter {
     const { store } = this.#context;
     const write = put(this.#key, this.#options.value, { lease: this.#lease });
     const read = get({ prefix: `${this.#name}/` });
-    const { read: found } = await retryUntilAnswered(this.#context, signal, (limits) =>
+    const { read: result } = await retryUntilAnswered(this.#context, signal, (limits) =>
       store.txn([key(this.#key).isAbsent()], [write, read], [read], limits),
     );
-    return found[0] as RangeResult;
+    return result[0] as RangeResult;
   }
 
-  #predecessors(ownEntry: Entry, { entries }: RangeResult): readonly Entry[] {
-    const blocking = entries.find(({ lease }) => lease === 0n);
-    if (blocking !== undefined && this.#options.sharesPrefix !== true) {
-      const message = `${blocking.key} has no lease, so it would block ${this.#name} forever. Keep other keys out of ${this.#name}/, and delete it.`;
+  #findPredecessors(ownEntry: Entry, { entries }: RangeResult): readonly Entry[] {
+    const keyWithoutLease = entries.find(({ lease }) => lease === 0n);
+    if (keyWithoutLease !== undefined && this.#options.sharesPrefix !== true) {
+      const message = `${keyWithoutLease.key} has no lease, so it would block ${this.#name} forever. Keep other keys out of ${this.#name}/, and delete it.`;
       throw misused(message);
     }
     return entries
@@ -131,11 +131,11 @@ export class Ownership extends HeldKey implements Held {
   readonly #context: RecipeContext;
   readonly #lease: Lease;
 
-  constructor(context: RecipeContext, found: WaiterEntry, lease: Lease, until?: AbortSignal) {
-    super(found.entry.key, found.entry.createRevision, lease, [context.closing, until]);
+  constructor(context: RecipeContext, result: WaiterEntry, lease: Lease, until?: AbortSignal) {
+    super(result.entry.key, result.entry.createRevision, lease, [context.closing, until]);
     this.#context = context;
     this.#lease = lease;
-    void this.#watch(found);
+    void this.#watch(result);
     const released = new Promise<void>((resolve) => {
       this.released.addEventListener('abort', () => resolve(), { once: true });
     });
@@ -154,9 +154,9 @@ export class Ownership extends HeldKey implements Held {
   /** Detects that another client has deleted the key or revoked the lease. */
   async #watch({ entry, revision }: WaiterEntry): Promise<void> {
     const { key } = entry;
-    const isMine = (state: State): boolean => state.get(key)?.createRevision === this.token;
+    const isStillOwned = (state: State): boolean => state.get(key)?.createRevision === this.token;
     const onState = (state: State): void => {
-      if (!isMine(state)) this.onDeleted();
+      if (!isStillOwned(state)) this.onDeleted();
     };
     const known = { state: new Map([[key, entry]]), revision };
     const options = { signal: this.released, isBackground: true, known };

@@ -1,6 +1,6 @@
 /**
  * Injected bugs, each of which real clients or their users have had. Tests enable them one at a time; production code
- * has no such switches. The zoo's README lists them.
+ * has no such switches. The README of the zoo (the catalogue of injected bugs) lists them.
  */
 
 import { key, put } from '../../store/operations.ts';
@@ -22,7 +22,7 @@ export interface ClientBug {
 
 /** A condition that always holds. */
 export const ALWAYS = key('no such key').isAbsent();
-const NEVER = new AbortController().signal;
+const NEVER_ABORTED = new AbortController().signal;
 const TTL_MS = 5_000;
 
 export const RECIPE_BUGS: readonly ClientBug[] = [
@@ -81,7 +81,7 @@ export const RECIPE_BUGS: readonly ClientBug[] = [
     source: 'shubhamranjan/dotnet-etcd#321',
     injection: {
       basic: (store) => ({
-        lease: async (options) => overrideLease(await store.lease({ ...options, isRenewed: false }), { lost: NEVER }),
+        lease: async (options) => overrideLease(await store.lease({ ...options, isRenewed: false }), { lost: NEVER_ABORTED }),
       }),
     },
   },
@@ -129,7 +129,7 @@ async function lockWithUnsafeRelease(basic: BasicStore, store: Store, input: Par
   return overrideHeld(lock, { release });
 }
 
-type AcquireCondition = (mine: { readonly key: string; readonly token: number }, entries: readonly Entry[]) => boolean;
+type AcquireCondition = (ownKey: { readonly key: string; readonly token: number }, entries: readonly Entry[]) => boolean;
 
 const hasNoPredecessor: AcquireCondition = ({ token }, entries) => entries.every(({ createRevision }) => createRevision >= token);
 const isFirst: AcquireCondition = ({ key }, entries) => sortByCreation(entries)[0]?.key === key;
@@ -142,19 +142,19 @@ async function acquireNaively(
   canAcquire: AcquireCondition,
 ): Promise<Held> {
   const lease = await retryUntilAnswered(() => basic.lease({ ttl: TTL_MS }));
-  const mine = `${name}/${lease.id.toString(16)}`;
-  await basic.txn([key(mine).isAbsent()], [put(mine, '', { lease })]).catch(() => undefined);
-  const { entry } = await retryUntilAnswered(() => basic.get(mine));
+  const ownKey = `${name}/${lease.id.toString(16)}`;
+  await basic.txn([key(ownKey).isAbsent()], [put(ownKey, '', { lease })]).catch(() => undefined);
+  const { entry } = await retryUntilAnswered(() => basic.get(ownKey));
   // The lease has already expired.
   if (entry === null) return acquireNaively(basic, clock, name, canAcquire);
   const token = entry.createRevision;
   for (;;) {
     const { entries } = await retryUntilAnswered(() => basic.range({ prefix: `${name}/` }));
-    if (canAcquire({ key: mine, token }, entries)) break;
+    if (canAcquire({ key: ownKey, token }, entries)) break;
     await clock.sleep(500);
   }
   const release = (): Promise<void> => lease.close().catch(() => undefined);
-  const held = key(mine).unchangedSince({ entry, revision: 0 } satisfies GetResult);
+  const held = key(ownKey).unchangedSince({ entry, revision: 0 } satisfies GetResult);
   return { token, signal: lease.lost, held, release, [Symbol.asyncDispose]: release };
 }
 

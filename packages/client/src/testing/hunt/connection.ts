@@ -34,7 +34,7 @@ export class VirtualConnection implements Pick<MemberConnection, 'call' | 'strea
   /** Returns the error with which the server rejects a method, or null to execute it. */
   rejectionOf: (method: string) => GrpcError | null = () => null;
   readonly #process: VirtualProcess;
-  #broken = new AbortController();
+  #breakController = new AbortController();
 
   constructor(process: VirtualProcess) {
     this.#process = process;
@@ -52,17 +52,17 @@ export class VirtualConnection implements Pick<MemberConnection, 'call' | 'strea
       close: () => undefined,
     } as unknown as Failover;
     const { clock } = this.#process;
-    const calls = new TransportStore(new GrpcTransport({ clock, members, streams: members, batches: null }));
-    const watch = calls.watch.bind(calls);
+    const store = new TransportStore(new GrpcTransport({ clock, members, streams: members, batches: null }));
+    const watch = store.watch.bind(store);
     // Forces background watches, because a foreground watch holds a real timer until its loop ends.
-    calls.watch = (which, options) => watch(which, { ...options, isBackground: true });
-    return calls;
+    store.watch = (keyOrSpan, options) => watch(keyOrSpan, { ...options, isBackground: true });
+    return store;
   }
 
   /** Ends all streams, which makes their watches reconnect. */
   break(): void {
-    this.#broken.abort();
-    this.#broken = new AbortController();
+    this.#breakController.abort();
+    this.#breakController = new AbortController();
   }
 
   invalidateToken(): void {}
@@ -113,13 +113,13 @@ export class VirtualConnection implements Pick<MemberConnection, 'call' | 'strea
     if (requestUnion?.$case !== 'createRequest') throw new Error('a stream begins with its watch');
     const { key, rangeEnd, startRevision, prevKv } = requestUnion.value;
     const hasEnd = rangeEnd.length > 1 || rangeEnd[0] !== 0;
-    const which = rangeEnd.length === 0 ? key : { from: key, ...(hasEnd ? { to: rangeEnd } : {}) };
-    const broken = this.#broken.signal;
-    const ended = new LinkedController(signal, broken);
+    const keyOrSpan = rangeEnd.length === 0 ? key : { from: key, ...(hasEnd ? { to: rangeEnd } : {}) };
+    const brokenSignal = this.#breakController.signal;
+    const ended = new LinkedController(signal, brokenSignal);
     const options = { fromRevision: Number(startRevision), previous: prevKv, signal: ended.signal };
     try {
       let events: Event[] = [];
-      for await (const event of this.#process.watch(which, options)) {
+      for await (const event of this.#process.watch(keyOrSpan, options)) {
         events.push(toWireEvent(event));
         if (!event.isLast) continue;
         yield encodeWatchResponse({ header: headerAt(event.revision), events });
@@ -136,7 +136,7 @@ export class VirtualConnection implements Pick<MemberConnection, 'call' | 'strea
     } finally {
       ended.release();
     }
-    if (broken.aborted) throw new GrpcError(GrpcCode.unavailable, 'the connection broke');
+    if (brokenSignal.aborted) throw new GrpcError(GrpcCode.unavailable, 'the connection broke');
   }
 }
 
@@ -146,15 +146,15 @@ function unwrapResponse<Type extends KvResponse['type']>(result: MemberResult): 
   throw new GrpcError(grpc, text);
 }
 
-/** `isSilent` means that the client gave up on this member before the request timed out. */
-function toGrpcError(error: unknown, isSilent: boolean): unknown {
+/** `isUnresponsive` means that the client gave up on this member before the request timed out. */
+function toGrpcError(error: unknown, isUnresponsive: boolean): unknown {
   switch ((error as { readonly code?: unknown }).code) {
     case 'NoLeader':
       return new GrpcError(GrpcCode.unavailable, 'etcdserver: no leader');
     case 'Unknown':
       return new GrpcError(GrpcCode.unavailable, 'the connection was closed');
     case 'Timeout':
-      return isSilent
+      return isUnresponsive
         ? new GrpcError(GrpcCode.unavailable, 'the member is unresponsive')
         : new GrpcError(GrpcCode.deadlineExceeded, 'the time is up');
     case 'Aborted':
@@ -165,13 +165,13 @@ function toGrpcError(error: unknown, isSilent: boolean): unknown {
 }
 
 function encodeWatchResponse(fields: Partial<WatchResponse>): Uint8Array {
-  const none = { header: undefined, watchId: 0n, created: false, canceled: false, compactRevision: 0n };
-  return WatchResponse.encode({ ...none, cancelReason: '', fragment: false, events: [], ...fields }).finish();
+  const defaults = { header: undefined, watchId: 0n, created: false, canceled: false, compactRevision: 0n };
+  return WatchResponse.encode({ ...defaults, cancelReason: '', fragment: false, events: [], ...fields }).finish();
 }
 
 function toWireEvent(event: MemberEvent): Event {
   if (event.type === 'put') return { type: EventType.PUT, kv: keyValueToWire(event.kv), prevKv: undefined };
-  const none = { createRevision: 0, version: 0, value: new Uint8Array(0), lease: 0n };
-  const kv = keyValueToWire({ key: event.key, modRevision: event.revision, ...none });
+  const defaults = { createRevision: 0, version: 0, value: new Uint8Array(0), lease: 0n };
+  const kv = keyValueToWire({ key: event.key, modRevision: event.revision, ...defaults });
   return { type: EventType.DELETE, kv, prevKv: undefined };
 }

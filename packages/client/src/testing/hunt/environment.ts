@@ -1,6 +1,7 @@
 /**
- * Connects the client's searches to `@polder/testing`, which supplies the seeds, virtual time, randomness and reports.
- * The server and all client processes run on one simulated host, because the checkers read the state of all of them.
+ * Connects the client's simulation tests to `@polder/testing`, which supplies the seeds, virtual time, randomness and
+ * reports. The server and all client processes run on one simulated host, because the checkers read the state of all of
+ * them.
  */
 import { counted, type Host, type ProgramTypes, programs, type Scenario, scenario, seconds } from '@polder/testing';
 import { START_WALL_MS, sleepOn, type TimerClock } from '../virtual-clock.ts';
@@ -12,7 +13,7 @@ const MAX_RUN_US = seconds(24 * 3_600);
 /** The part of the simulator that a workload uses. */
 export interface Environment {
   readonly clock: HostClock;
-  /** Adds a line to the run's story. */
+  /** Adds a line to the report that is printed if the run fails. */
   log(text: string): void;
   /** Ends the run with a violation. Only the first one counts. */
   violate(invariant: string, message: string): void;
@@ -31,9 +32,9 @@ export function clientScenario(
       violate(errorInvariant, `Unexpected error: ${describeError(error)}`);
       return true;
     };
-    const end = muteWarnings();
+    const unmuteWarnings = muteWarnings();
     workload({ clock: new HostClock(host), log, violate }).then(() => host.mark(FINISHED), onError);
-    return { onFrame: () => {}, onOperation: () => {}, onError, end };
+    return { onFrame: () => {}, onOperation: () => {}, onError, end: unmuteWarnings };
   };
   const replicas = programs({ name, members: 1, onlyPromises: true, whereOf: () => null, start });
   return scenario({ name, replicas, faultPhaseUs: 0 }).eventually(FINISHED, {

@@ -5,7 +5,7 @@ import { RECIPE_BUGS } from './bugs.ts';
 import { recipesScenario } from './run.ts';
 
 /** Seeds that `npm test` runs. `npm run hunt:client` runs more. */
-const SEEDS = Array.from({ length: 20 }, (_, at) => at + 1);
+const SEEDS = Array.from({ length: 20 }, (_, index) => index + 1);
 const scenario = recipesScenario();
 
 test.each(SEEDS)('the recipes keep their invariants under general faults: seed %i', async (seed) => {
@@ -13,20 +13,20 @@ test.each(SEEDS)('the recipes keep their invariants under general faults: seed %
 });
 
 test('runs are deterministic: the same seed gives the same hash, and another seed a different one', async () => {
-  const [one, again, other] = [await play(scenario, 7), await play(scenario, 7), await play(scenario, 8)];
-  expect(again.hash).toBe(one.hash);
-  expect(other.hash).not.toBe(one.hash);
+  const [firstRun, sameSeedRun, otherSeedRun] = [await play(scenario, 7), await play(scenario, 7), await play(scenario, 8)];
+  expect(sameSeedRun.hash).toBe(firstRun.hash);
+  expect(otherSeedRun.hash).not.toBe(firstRun.hash);
 });
 
 describe('the zoo’s README', () => {
-  const zoo = readFileSync(
+  const zooReadme = readFileSync(
     new URL('../../../../core/src/verification/protocols/zoo/README.md', import.meta.url),
     'utf8',
   );
 
   test.each(RECIPE_BUGS)('$id is caught by the seed listed in the README', async ({ id, breaks, injection }) => {
     const [, seed, invariant] =
-      zoo.split(`| \`${id}\` | ${breaks} | general | `)[1]?.match(/^(\d+) \| ([^|]+) \|/) ?? [];
+      zooReadme.split(`| \`${id}\` | ${breaks} | general | `)[1]?.match(/^(\d+) \| ([^|]+) \|/) ?? [];
     expect(seed, 'the bug has a row').toBeDefined();
     expect((await play(recipesScenario(injection), Number(seed))).violation?.rule).toBe(invariant);
   });

@@ -1,4 +1,6 @@
-/** Compares what the queue reports with the model (Q1, Q11), and looks for leftover keys (Q12). */
+/**
+ * Compares what the queue reports with the model (Q1 and Q11 in `queue/SPEC.md`), and looks for leftover keys (Q12).
+ */
 import { QueueControl } from '../../../queue/control.ts';
 import { QueueKeys } from '../../../queue/keys.ts';
 import { SortKeyGenerator } from '../../../queue/sort-keys.ts';
@@ -44,12 +46,12 @@ export class Auditor {
     const status = await queue.status();
     if (simulation.nowMs !== nowMs) throw new Error('Virtual time passed during a snapshot, so it is not consistent.');
     const snapshot = new Map<ModelJob, ListedJob>();
-    const record = (entry: { id: string; key?: string | undefined; value: unknown }, listed: ListedJob): void => {
+    const record = (entry: { id: string; key?: string | undefined; value: unknown }, listing: ListedJob): void => {
       const job = this.#model.identify(entry);
       const duplicate = snapshot.get(job);
-      if (duplicate !== undefined) throw new Violation('Q1', `The ${job.name} is ${duplicate.state} and ${listed.state}.`, job);
+      if (duplicate !== undefined) throw new Violation('Q1', `The ${job.name} is ${duplicate.state} and ${listing.state}.`, job);
       if (entry.key !== job.group?.key) throw new Violation('Q11', `The ${job.name} has the key ${entry.key}.`, job);
-      snapshot.set(job, listed);
+      snapshot.set(job, listing);
     };
     for (const entry of waiting) record(entry, { state: 'waiting', charged: entry.attempt });
     for (const entry of running) record(entry, { state: 'running', charged: entry.attempt - 1 });
@@ -76,12 +78,12 @@ export class Auditor {
       );
     }
     const { workers, excusedUntilMs } = this.#model;
-    const alive = workers.filter(({ state }) => state === 'working' || state === 'stopping');
-    const isSteady = alive.every(
+    const liveWorkers = workers.filter(({ state }) => state === 'working' || state === 'stopping');
+    const isSteady = liveWorkers.every(
       ({ state, startedMs }) => state === 'working' && startedMs < simulation.nowMs - RECORD_MS,
     );
     if (!isSteady || simulation.nowMs < excusedUntilMs) return;
-    this.#expect('A gauge', { workers: read('workers') }, { workers: alive.length });
+    this.#expect('A gauge', { workers: read('workers') }, { workers: liveWorkers.length });
   }
 
   /**
@@ -107,56 +109,56 @@ export class Auditor {
   async checkEnd(): Promise<void> {
     const { queue, store } = this.#simulation.observer;
     await this.checkGauges();
-    const lost = this.#model.jobs.find(({ isMissing }) => isMissing);
-    if (lost !== undefined) {
-      const invariant = lost.attempts.at(-1)?.result === 'aborted' ? 'Q4' : 'Q1';
-      throw new Violation(invariant, `The ${lost.name} has vanished without having succeeded.`, lost);
+    const lostJob = this.#model.jobs.find(({ isMissing }) => isMissing);
+    if (lostJob !== undefined) {
+      const invariant = lostJob.attempts.at(-1)?.result === 'aborted' ? 'Q4' : 'Q1';
+      throw new Violation(invariant, `The ${lostJob.name} has vanished without having succeeded.`, lostJob);
     }
     // Discard the failed jobs first, because only the queue knows which keys belong to them.
     for (const { id } of await queue.failed()) await queue.discard(id);
     const { entries } = await store.range({ prefix: 'queues/' });
-    const residue = entries.filter(({ lease }) => lease === 0n).map(({ key }) => JSON.stringify(key));
-    if (residue.length > 0) throw new Violation('Q12', `These keys remain: ${residue.join(', ')}.`, null);
+    const leftoverKeys = entries.filter(({ lease }) => lease === 0n).map(({ key }) => JSON.stringify(key));
+    if (leftoverKeys.length > 0) throw new Violation('Q12', `These keys remain: ${leftoverKeys.join(', ')}.`, null);
   }
 
   /** Checks `get` for one random job, because checking all jobs would be too slow. */
   async #checkGet(snapshot: Snapshot): Promise<void> {
     const { random, observer } = this.#simulation;
-    const known = this.#model.jobs.filter(
+    const knownJobs = this.#model.jobs.filter(
       ({ id, isStored, sharesId }) => id !== undefined && isStored === 'yes' && !sharesId,
     );
-    if (known.length === 0) return;
-    const job = random.pick(known);
-    const found = await observer.queue.get(job.id as string);
-    const state = found?.state === 'delayed' ? 'waiting' : found?.state;
-    if (state === snapshot.get(job)?.state && (found === null || this.#model.identify(found) === job)) return;
-    throw new Violation('Q11', `The ${job.name} is ${snapshot.get(job)?.state}, but get says ${found?.state}.`, job);
+    if (knownJobs.length === 0) return;
+    const job = random.pick(knownJobs);
+    const details = await observer.queue.get(job.id as string);
+    const state = details?.state === 'delayed' ? 'waiting' : details?.state;
+    if (state === snapshot.get(job)?.state && (details === null || this.#model.identify(details) === job)) return;
+    throw new Violation('Q11', `The ${job.name} is ${snapshot.get(job)?.state}, but get says ${details?.state}.`, job);
   }
 
-  #reconcile(job: ModelJob, listed: ListedJob | undefined): void {
+  #reconcile(job: ModelJob, listing: ListedJob | undefined): void {
     const violation = (predicate: string): Violation => new Violation('Q11', `The ${job.name} ${predicate}.`, job);
-    const last = job.attempts.at(-1);
-    const isHeld = last !== undefined && last.endedMs === null && isUndisturbed(last);
-    if (isHeld && listed?.state !== 'running' && !job.isCommitted && job.isRemoved === 'no') {
-      throw violation(`is executing, but ${listed === undefined ? 'not listed' : `listed as ${listed.state}`}`);
+    const lastAttempt = job.attempts.at(-1);
+    const isHeld = lastAttempt !== undefined && lastAttempt.endedMs === null && isUndisturbed(lastAttempt);
+    if (isHeld && listing?.state !== 'running' && !job.isCommitted && job.isRemoved === 'no') {
+      throw violation(`is executing, but ${listing === undefined ? 'not listed' : `listed as ${listing.state}`}`);
     }
-    job.isPending = listed !== undefined && listed.state !== 'failed';
-    if (listed === undefined) {
+    job.isPending = listing !== undefined && listing.state !== 'failed';
+    if (listing === undefined) {
       if (job.mustExist && !job.isMissing) this.#simulation.log(`no list shows ${job.name}`, job);
       job.isMissing ||= job.mustExist;
       return;
     }
     if (job.isStored === 'no') throw new Violation('Q1', `The ${job.name} exists, although its add denied that.`, job);
-    if (job.isHeldBack && listed.state === 'running') {
+    if (job.isHeldBack && listing.state === 'running') {
       throw new Violation('Q7', `The ${job.name} was claimed while the queue was paused.`, job);
     }
     if (job.isMissing) throw violation('is listed, although no list showed it earlier');
-    if (job.isCommitted || job.isRemoved === 'yes') throw violation(`is over, but listed as ${listed.state}`);
+    if (job.isCommitted || job.isRemoved === 'yes') throw violation(`is over, but listed as ${listing.state}`);
     const isRecorded =
-      last?.endedMs != null && isUndisturbed(last) && last.endedMs < this.#simulation.nowMs - RECORD_MS;
-    if (isRecorded && last.outcome === 'done') throw violation(`has succeeded, but is listed as ${listed.state}`);
+      lastAttempt?.endedMs != null && isUndisturbed(lastAttempt) && lastAttempt.endedMs < this.#simulation.nowMs - RECORD_MS;
+    if (isRecorded && lastAttempt.outcome === 'done') throw violation(`has succeeded, but is listed as ${listing.state}`);
     job.isStored = 'yes';
-    if (listed.state !== 'failed' || job.isDeadLettered) return;
+    if (listing.state !== 'failed' || job.isDeadLettered) return;
     this.#simulation.log(`${job.name} is listed as failed`, job);
     job.isDeadLettered = true;
     this.#safety.checkDeadLetter(job);
@@ -167,8 +169,8 @@ export class Auditor {
     reported: Readonly<Record<string, unknown>>,
     expected: Readonly<Record<string, unknown>>,
   ): void {
-    const wrong = Object.keys(expected).find((name) => reported[name] !== expected[name]);
-    if (wrong === undefined) return;
-    throw new Violation('Q11', `${source} says ${wrong}: ${reported[wrong]} instead of ${expected[wrong]}.`, null);
+    const mismatchedField = Object.keys(expected).find((name) => reported[name] !== expected[name]);
+    if (mismatchedField === undefined) return;
+    throw new Violation('Q11', `${source} says ${mismatchedField}: ${reported[mismatchedField]} instead of ${expected[mismatchedField]}.`, null);
   }
 }

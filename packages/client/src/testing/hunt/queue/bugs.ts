@@ -1,6 +1,7 @@
 /**
- * Bugs that are injected into the job queue, at least one for each invariant. Most of them rewrite the queue's transactions on their way
- * to the store. The zoo's README lists them.
+ * Bugs that are injected into the job queue, at least one for each invariant of `queue/SPEC.md`. Most of them rewrite
+ * the queue's transactions on their way to the store. The README of the zoo (the catalogue of injected bugs) lists
+ * them.
  */
 
 import { parseWorkerName } from '../../../queue/claims.ts';
@@ -44,7 +45,7 @@ export const QUEUE_BUGS: readonly QueueBug[] = [
     breaks: 'a worker that has lost its job finishes it, although another one may do so too',
     source: 'OptimalBits/bull#308, taskforcesh/bullmq#596',
     injection: replaceQueueMethods((queue) => ({
-      work: (perform, options) => queue.work((job) => perform(overlay(job, { held: ALWAYS })), options),
+      work: (handler, options) => queue.work((job) => handler(overlay(job, { held: ALWAYS })), options),
     })),
   },
   {
@@ -68,10 +69,10 @@ export const QUEUE_BUGS: readonly QueueBug[] = [
     invariant: 'Q5',
     breaks: "admission reads each page of a group's backlog in reverse order",
     source: SPEC,
-    injection: rewriteReads((found) =>
-      found.entries[0]?.key.startsWith(KEYS.backlog) === true
-        ? { ...found, entries: found.entries.toReversed() }
-        : found,
+    injection: rewriteReads((result) =>
+      result.entries[0]?.key.startsWith(KEYS.backlog) === true
+        ? { ...result, entries: result.entries.toReversed() }
+        : result,
     ),
   },
   {
@@ -98,8 +99,8 @@ export const QUEUE_BUGS: readonly QueueBug[] = [
     breaks: 'a failed job is ready again immediately, whatever the option `retry` returns',
     source: SPEC,
     injection: replaceQueueMethods((queue) => ({
-      work: (perform, options) =>
-        queue.work(perform, { ...options, retry: (...input) => (options?.retry?.(...input) === null ? null : 0) }),
+      work: (handler, options) =>
+        queue.work(handler, { ...options, retry: (...input) => (options?.retry?.(...input) === null ? null : 0) }),
     })),
   },
   {
@@ -130,8 +131,8 @@ export const QUEUE_BUGS: readonly QueueBug[] = [
     invariant: 'Q11',
     breaks: '`status` leaves out the jobs that wait for a slot of their group',
     source: SPEC,
-    injection: rewriteReads((found) =>
-      found.entries[0]?.key.startsWith(KEYS.backlog) === true ? { ...found, count: 0 } : found,
+    injection: rewriteReads((result) =>
+      result.entries[0]?.key.startsWith(KEYS.backlog) === true ? { ...result, count: 0 } : result,
     ),
   },
   {
@@ -155,12 +156,12 @@ interface Rewrite {
   readonly keeps?: (condition: Condition) => boolean;
   /** Returns the operations that replace a write, or undefined to keep it. */
   readonly write?: (write: Write) => readonly Operation[] | undefined;
-  readonly read?: (found: RangeResult) => RangeResult;
+  readonly read?: (result: RangeResult) => RangeResult;
 }
 
 const decoder = new TextDecoder();
 
-function rewriteTransactions({ keeps = () => true, write = () => undefined, read = (found) => found }: Rewrite): BugInjection {
+function rewriteTransactions({ keeps = () => true, write = () => undefined, read = (result) => result }: Rewrite): BugInjection {
   const rewrite = (operations: readonly Operation[]): Operation[] =>
     (operations as readonly Step[]).flatMap((step): readonly Operation[] => {
       if (step.type === 'get') return [step];
@@ -215,10 +216,10 @@ function backdateAdmissions(): BugInjection {
       const sortKey = extractSortKey(key);
       return [put(`${key.slice(0, -sortKey.length)}${backdate(sortKey)}`, value)];
     }
-    const moved =
+    const movedWrite =
       type === 'put' && time !== null && key.startsWith(KEYS.moved) ? [put(key, backdate(value))] : undefined;
     time = type === 'delete' && key.startsWith(KEYS.backlog) ? formatTime(parseTimestamp(extractSortKey(key))) : null;
-    return moved;
+    return movedWrite;
   });
 }
 
@@ -253,7 +254,7 @@ function completeInterruptedJobs(store: Store): Partial<Store> {
   const { signal } = closing;
   return {
     ...withMethods(store, (queue) => ({
-      work: (perform, options) => queue.work((job) => perform(overlay(job, { signal })), options),
+      work: (handler, options) => queue.work((job) => handler(overlay(job, { signal })), options),
     })),
     close: () => {
       closing.abort();
@@ -264,7 +265,7 @@ function completeInterruptedJobs(store: Store): Partial<Store> {
 
 function workUntilRetryThrows(
   queue: Queue<unknown>,
-  ...[perform, options]: Parameters<Queue<unknown>['work']>
+  ...[handler, options]: Parameters<Queue<unknown>['work']>
 ): Promise<void> {
   const { promise: failed, reject } = Promise.withResolvers<never>();
   const retry: WorkOptions['retry'] = (...input) => {
@@ -275,5 +276,5 @@ function workUntilRetryThrows(
       return undefined;
     }
   };
-  return Promise.race([queue.work(perform, { ...options, retry }), failed]);
+  return Promise.race([queue.work(handler, { ...options, retry }), failed]);
 }

@@ -15,20 +15,20 @@ const POLL_MS = 500;
 
 export class FaultInjector {
   readonly #simulation: Simulation;
-  readonly #ended = new AbortController();
+  readonly #stopController = new AbortController();
   readonly #requestFaultRate: number;
   readonly #faultEveryMs: number;
-  readonly #disturbed: ClientProcess[] = [];
+  readonly #targets: ClientProcess[] = [];
   #leaderlessUntilMs = 0;
 
   /** Injects faults into existing and future processes until `end` is called. */
   constructor(simulation: Simulation) {
     this.#simulation = simulation;
     this.#faultEveryMs = Math.min(MAX_FAULT_INTERVAL_MS, simulation.settings.faultPhaseMs / 3);
-    this.#requestFaultRate = this.#has('requests') ? simulation.random.pick([0.03, 0.1, 0.25]) : 0;
+    this.#requestFaultRate = this.#isEnabled('requests') ? simulation.random.pick([0.03, 0.1, 0.25]) : 0;
     for (const process of simulation.processes) this.#attach(process);
     simulation.onSpawn = (process) => this.#attach(process);
-    simulation.background(this.#disturbServer());
+    simulation.background(this.#injectServerFaults());
   }
 
   /**
@@ -37,42 +37,42 @@ export class FaultInjector {
    */
   async end(calls: Promise<unknown>): Promise<void> {
     const { clock, settings } = this.#simulation;
-    this.#ended.abort();
+    this.#stopController.abort();
     this.#simulation.onSpawn = () => undefined;
     this.#simulation.log('no more faults are injected');
     await calls;
     do await clock.sleep(POLL_MS);
-    while (this.#disturbed.some(({ host }) => host.isImpaired && !host.isKilled));
+    while (this.#targets.some(({ host }) => host.isImpaired && !host.isKilled));
     await clock.sleep(RECOVERY_MS + settings.ttlMs);
-    for (const process of this.#disturbed) if (!process.host.isKilled) process.troubledUntilMs = this.#simulation.nowMs;
+    for (const process of this.#targets) if (!process.host.isKilled) process.troubledUntilMs = this.#simulation.nowMs;
   }
 
-  #has(type: FaultType): boolean {
+  #isEnabled(type: FaultType): boolean {
     return this.#simulation.settings.faults.includes(type);
   }
 
   #attach(process: ClientProcess): void {
     const { random } = this.#simulation;
     // Some processes get no faults, so that the checkers can be strict with them. Elections affect every process.
-    if (!this.#has('elections') && random.chance(0.25)) return;
-    this.#disturbed.push(process);
+    if (!this.#isEnabled('elections') && random.chance(0.25)) return;
+    this.#targets.push(process);
     process.troubledUntilMs = Number.POSITIVE_INFINITY;
     process.host.faultOf = () => {
-      if (this.#ended.signal.aborted) return 'none';
+      if (this.#stopController.signal.aborted) return 'none';
       if (this.#simulation.nowMs < this.#leaderlessUntilMs) return 'refused';
       return random.chance(this.#requestFaultRate) ? random.pick(REQUEST_FAULTS) : 'none';
     };
-    this.#simulation.background(this.#disturb(process));
+    this.#simulation.background(this.#injectProcessFaults(process));
   }
 
   /** Resolves with false if the fault phase has ended meanwhile. */
   async #wait(maxMs: number): Promise<boolean> {
     const { clock, random } = this.#simulation;
-    await clock.sleep(random.between(1, maxMs), this.#ended.signal);
-    return !this.#ended.signal.aborted;
+    await clock.sleep(random.between(1, maxMs), this.#stopController.signal);
+    return !this.#stopController.signal.aborted;
   }
 
-  async #disturb(process: ClientProcess): Promise<void> {
+  async #injectProcessFaults(process: ClientProcess): Promise<void> {
     const simulation = this.#simulation;
     const { random, settings } = simulation;
     const { host, name } = process;
@@ -108,16 +108,16 @@ export class FaultInjector {
     process.revokedLease = lease;
   }
 
-  async #disturbServer(): Promise<void> {
+  async #injectServerFaults(): Promise<void> {
     const simulation = this.#simulation;
     const { random, server } = simulation;
     while (await this.#wait(this.#faultEveryMs)) {
-      if (this.#has('elections') && random.chance(0.3)) {
+      if (this.#isEnabled('elections') && random.chance(0.3)) {
         simulation.log('the leader changes');
         this.#leaderlessUntilMs = simulation.nowMs + random.between(0, MAX_ELECTION_MS);
         server.changeLeader();
         for (const { connection } of simulation.processes) connection?.break();
-      } else if (this.#has('compactions')) {
+      } else if (this.#isEnabled('compactions')) {
         const revision = server.revision - random.pick([0, 0, 3, 20]);
         if (revision > 0) server.execute({ type: 'compact', revision });
       }

@@ -1,4 +1,7 @@
-/** A model of what the clients can know about their jobs. If an outcome is unknown, the model allows both results. */
+/**
+ * A model of what the clients can know about their jobs. If an outcome is unknown, the model allows both results. Q1,
+ * Q2 and so on are the invariants of `queue/SPEC.md`.
+ */
 import type { Job, JobEnd, Lease, Priority } from '../../../store/types.ts';
 import type { Group } from './settings.ts';
 import { type ClientProcess, type Simulation, Violation } from './simulation.ts';
@@ -21,7 +24,7 @@ export interface Attempt {
   readonly job: ModelJob;
   readonly worker: ModelWorker;
   readonly handle: Job<unknown>;
-  /** The lease of the worker's incarnation. */
+  /** The lease under which the worker was registered when the attempt started. */
   readonly lease: Lease | undefined;
   /** The sequence number among all model events. */
   readonly sequence: number;
@@ -187,8 +190,8 @@ export class Model {
   identify({ id, value }: { readonly id: string; readonly value: unknown }): ModelJob {
     const job = this.jobs[typeof value === 'number' ? value : ((value as { serial: number } | null)?.serial ?? -1)];
     if (job === undefined || JSON.stringify(value) !== job.json || id !== (job.id ?? id)) {
-      const shown = JSON.stringify({ id, value }).slice(0, 200);
-      throw new Violation('Q1', `The queue presents a job that nobody added in this form: ${shown}.`, job ?? null);
+      const description = JSON.stringify({ id, value }).slice(0, 200);
+      throw new Violation('Q1', `The queue presents a job that nobody added in this form: ${description}.`, job ?? null);
     }
     job.id = id;
     return job;

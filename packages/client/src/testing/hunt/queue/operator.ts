@@ -14,7 +14,10 @@ interface Target {
   readonly job: ModelJob;
   readonly id: string;
   readonly process: ClientProcess;
-  /** The job's state at the time of the call. It is known only for the observer, whose calls take no time. */
+  /**
+   * The job's state at the time of the call. It is known only if the caller is the observer, a fault-free process whose
+   * calls take no virtual time.
+   */
   readonly state: ListedJob['state'] | 'absent' | null;
 }
 
@@ -37,7 +40,7 @@ export class Operator {
   async run(stop: AbortSignal): Promise<void> {
     const simulation = this.#simulation;
     const { random } = simulation;
-    const all: readonly (readonly [Feature, () => Promise<void>])[] = [
+    const actionsByFeature: readonly (readonly [Feature, () => Promise<void>])[] = [
       ['cancel', () => this.#actOn('waiting', (target) => this.#cancel(target))],
       ['cancelRunning', () => this.#actOn('running', (target) => this.#cancelRunning(target))],
       ['reschedule', () => this.#actOn('waiting', (target) => this.#reschedule(target))],
@@ -46,7 +49,7 @@ export class Operator {
       ['deadLetters', () => (random.chance(0.3) ? this.#handleAllFailed() : Promise.resolve())],
       ['pause', () => (random.chance(0.4) ? this.#pause(stop) : Promise.resolve())],
     ];
-    const actions = all.filter(([feature]) => simulation.has(feature)).map(([, action]) => action);
+    const actions = actionsByFeature.filter(([feature]) => simulation.has(feature)).map(([, action]) => action);
     for (;;) {
       await this.#process.clock.sleep(
         random.between(1, Math.min(MAX_IDLE_MS, 2 * simulation.settings.addEveryMs)),
@@ -69,18 +72,18 @@ export class Operator {
     this.#model.isPaused = 'no';
   }
 
-  /** Calls `act` on a random job that is probably in the `likely` state. */
-  async #actOn(likely: ListedJob['state'], act: (target: Target) => Promise<void>): Promise<void> {
+  /** Calls `act` on a random job that is probably in the `likelyState` state. */
+  async #actOn(likelyState: ListedJob['state'], act: (target: Target) => Promise<void>): Promise<void> {
     const { random, observer } = this.#simulation;
     const snapshot = random.chance(0.3) ? await this.#auditor.snapshot() : null;
-    const known = this.#model.jobs.filter(
+    const knownJobs = this.#model.jobs.filter(
       (job) => job.id !== undefined && job.isStored === 'yes' && job.idUser !== 'replace',
     );
     const isLikely = (job: ModelJob): boolean =>
-      likely === 'failed'
+      likelyState === 'failed'
         ? job.isDeadLettered || job.attempts.at(-1)?.outcome === 'failed'
-        : job.isPending && (likely === 'waiting' || job.attempts.length > 0);
-    const candidates = random.chance(0.9) ? known.filter(isLikely) : known;
+        : job.isPending && (likelyState === 'waiting' || job.attempts.length > 0);
+    const candidates = random.chance(0.9) ? knownJobs.filter(isLikely) : knownJobs;
     if (candidates.length === 0) return;
     const job = random.pick(candidates);
     job.idUser = 'operator';
@@ -103,7 +106,10 @@ export class Operator {
     if (job.isRemoved === 'yes') job.cancelledRunningMs ??= this.#simulation.nowMs;
   }
 
-  /** The observer makes these calls, because the model could not tell which jobs a slow call affected. */
+  /**
+   * The observer (a fault-free process whose calls take no virtual time) makes these calls, because the model could not
+   * tell which jobs a slow call affected.
+   */
   async #handleAllFailed(): Promise<void> {
     const simulation = this.#simulation;
     const { random, observer } = simulation;
@@ -135,10 +141,10 @@ export class Operator {
 
   async #remove(target: Target, name: string, states: readonly string[], call: () => Promise<boolean>): Promise<void> {
     const { job } = target;
-    const before = job.isRemoved;
-    if (before === 'no') job.isRemoved = 'maybe';
+    const wasRemoved = job.isRemoved;
+    if (wasRemoved === 'no') job.isRemoved = 'maybe';
     const result = await this.#call(target, name, states, call);
-    if (result === false) job.isRemoved = before;
+    if (result === false) job.isRemoved = wasRemoved;
     if (result !== true) return;
     job.isRemoved = 'yes';
     job.isPending = false;
@@ -179,7 +185,7 @@ export class Operator {
     const simulation = this.#simulation;
     const { job, process, state } = target;
     simulation.log(`${process.name} calls ${name} for ${job.name}`, job);
-    const result = await this.#attempt(process, name, call);
+    const result = await this.#tryCall(process, name, call);
     simulation.log(`${name} for ${job.name} resolves with ${result ?? 'an error'}`, job);
     if (state !== null && result !== states.includes(state)) {
       simulation.violate('Q11', `The ${job.name} is ${state}, but ${name} resolves with ${result}.`, job);
@@ -188,7 +194,7 @@ export class Operator {
   }
 
   /** Resolves with null if a fault made the call fail. */
-  async #attempt<T>(process: ClientProcess, name: string, call: () => Promise<T>): Promise<T | null> {
+  async #tryCall<T>(process: ClientProcess, name: string, call: () => Promise<T>): Promise<T | null> {
     const calledMs = this.#simulation.nowMs;
     try {
       return await call();
@@ -221,7 +227,7 @@ export class Operator {
     const call = isPaused ? 'pause' : 'resume';
     this.#simulation.log(`${name} calls ${call}`);
     this.#model.isPaused = 'maybe';
-    if ((await this.#attempt(process, call, () => queue[call]())) === null) this.#isPauseInDoubt = true;
+    if ((await this.#tryCall(process, call, () => queue[call]())) === null) this.#isPauseInDoubt = true;
     if (!this.#isPauseInDoubt) this.#model.isPaused = isPaused ? 'yes' : 'no';
     this.#simulation.log(`${call} ${this.#isPauseInDoubt ? 'is in doubt' : 'resolves'}`);
   }

@@ -66,8 +66,8 @@ export class Producer {
   async addAll(count: number): Promise<void> {
     const jobs = this.#createBatch(count, 'addAll');
     await this.#call(jobs, false, async () => {
-      const added = await this.#process.queue.addAll(jobs.map((job) => ({ value: job.value, ...toAddOptions(job) })));
-      if (added !== count) this.#simulation.violate('Q1', `addAll reports ${added} of ${count} jobs as new.`);
+      const addedCount = await this.#process.queue.addAll(jobs.map((job) => ({ value: job.value, ...toAddOptions(job) })));
+      if (addedCount !== count) this.#simulation.violate('Q1', `addAll reports ${addedCount} of ${count} jobs as new.`);
     });
   }
 
@@ -101,9 +101,9 @@ export class Producer {
 
   /** Adds a job under the id of an earlier one, which must have no effect. */
   async #addDuplicate(): Promise<void> {
-    const known = this.#model.jobs.filter((job) => job.plan.id !== undefined && job.addResolved !== null);
-    if (known.length === 0) return;
-    const original = this.#simulation.random.pick(known);
+    const jobsWithId = this.#model.jobs.filter((job) => job.plan.id !== undefined && job.addResolved !== null);
+    if (jobsWithId.length === 0) return;
+    const original = this.#simulation.random.pick(jobsWithId);
     if (original.mayBeDiscarded) return;
     original.hasDuplicate = true;
     const job = this.#model.createJob({ ...this.#createPlan(), id: original.plan.id }, this.#process);
@@ -117,31 +117,31 @@ export class Producer {
   async #replace(): Promise<void> {
     const simulation = this.#simulation;
     const { jobs, replacingIds } = this.#model;
-    const isFree = (job: ModelJob): boolean =>
+    const isReplaceable = (job: ModelJob): boolean =>
       job.addResolved !== null && job.id !== undefined && job.idUser !== 'operator' && !replacingIds.has(job.id);
-    const candidates = jobs.filter(isFree).slice(-4);
+    const candidates = jobs.filter(isReplaceable).slice(-4);
     if (candidates.length === 0) return;
     const { id, plan } = simulation.random.pick(candidates);
-    const earlier = jobs.filter((job) => job.id === id && job.isStored !== 'no');
-    const targets = earlier.filter(({ isRemoved }) => isRemoved === 'no');
-    const others = simulation.random.chance(0.8) ? plan : this.#createPlan();
+    const earlierJobs = jobs.filter((job) => job.id === id && job.isStored !== 'no');
+    const targets = earlierJobs.filter(({ isRemoved }) => isRemoved === 'no');
+    const basePlan = simulation.random.chance(0.8) ? plan : this.#createPlan();
     const job = this.#model.createJob(
-      { ...others, id, afterMs: simulation.random.pick([0, 500, 3_000]) },
+      { ...basePlan, id, afterMs: simulation.random.pick([0, 500, 3_000]) },
       this.#process,
     );
     simulation.log(
       `${this.#process.name} replaces id ${JSON.stringify(id)} by ${job.name}, after ${job.plan.afterMs}`,
       job,
     );
-    // The specification does not define a replacement's position in its group.
+    // The specification does not define where a replacement is placed in the order of its group.
     job.isMoved = true;
-    for (const each of [...earlier, job]) Object.assign(each, { idUser: 'replace', sharesId: true });
+    for (const each of [...earlierJobs, job]) Object.assign(each, { idUser: 'replace', sharesId: true });
     for (const target of targets) target.isRemoved = 'maybe';
     replacingIds.add(id);
     await this.#call([job], true, async () => {
       const { isNew } = await this.#process.queue.add(job.value, { ...toAddOptions(job), replace: true });
       simulation.log(`the replacement by ${job.name} resolves with isNew ${isNew}`);
-      const isUnambiguous = earlier.every((each) => each.isRemoved === 'yes' || each === targets[0]);
+      const isUnambiguous = earlierJobs.every((each) => each.isRemoved === 'yes' || each === targets[0]);
       for (const target of targets) target.isRemoved = isNew ? 'no' : isUnambiguous ? 'yes' : 'maybe';
       replacingIds.delete(id);
     });
@@ -158,10 +158,10 @@ export class Producer {
     for (const job of jobs) if (job.isStored === 'no') job.isStored = 'maybe';
     try {
       await call();
-      const resolved = this.#model.stamp(process);
+      const resolvedStamp = this.#model.stamp(process);
       for (const job of jobs) {
         job.isStored = 'yes';
-        job.addResolved = resolved;
+        job.addResolved = resolvedStamp;
         simulation.log(`the add of ${job.name} resolves`, job);
       }
       return true;
@@ -189,9 +189,9 @@ export class Producer {
 
   #createBatch(count: number, call: string): ModelJob[] {
     const { random, settings } = this.#simulation;
-    const burst =
+    const burstGroup =
       settings.groups.length > 0 && random.chance(settings.burstShare) ? random.pick(settings.groups) : undefined;
-    const jobs = Array.from({ length: count }, () => this.#createJob(call, this.#createPlan(burst)));
+    const jobs = Array.from({ length: count }, () => this.#createJob(call, this.#createPlan(burstGroup)));
     for (const job of jobs) job.batch = jobs;
     return jobs;
   }
@@ -203,11 +203,11 @@ export class Producer {
     return job;
   }
 
-  #createPlan(burst?: Group): JobPlan {
+  #createPlan(burstGroup?: Group): JobPlan {
     const simulation = this.#simulation;
     const { random, settings } = simulation;
     const isKeyed = settings.groups.length > 0 && random.chance(settings.keyedShare);
-    const group = burst ?? (isKeyed ? random.pick(settings.groups) : null);
+    const group = burstGroup ?? (isKeyed ? random.pick(settings.groups) : null);
     const serial = this.#model.jobs.length;
     const shortDelayMs = simulation.uses('delays', 0.25) ? random.between(1, 4_000) : 0;
     return {

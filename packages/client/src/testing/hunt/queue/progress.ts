@@ -1,6 +1,7 @@
 /**
- * Checks liveness (Q8) and fairness (Q9) while there are no faults. It samples the model, and takes a snapshot only to
- * confirm a suspected violation, because the model does not know the state of every job.
+ * Checks liveness (Q8 in `queue/SPEC.md`) and fairness (Q9) while there are no faults. It samples the model, and takes
+ * a snapshot of the real queue only to confirm a suspected violation, because the model does not know the state of
+ * every job.
  */
 import type { Auditor, Snapshot } from './audit.ts';
 import type { Attempt, Model, ModelJob, ModelWorker } from './model.ts';
@@ -25,7 +26,7 @@ const MAX_PREFETCHED_MS = 3_000;
 /** How long a worker may stop claiming while it runs the last attempt of a job whose previous worker died. */
 const ISOLATION_MS = 1_400;
 
-/** A job that could start, or the next job of a group that has room. */
+/** A job that could start, or the next job of a group that has a free slot. */
 interface Wait {
   /** One of these jobs should start. */
   readonly jobs: readonly ModelJob[];
@@ -50,7 +51,10 @@ export class ProgressChecker {
   #dueSince = new Map<ModelJob, number>();
   /** Since when each healthy worker has had a free slot. */
   #freeSince = new Map<ModelWorker, number>();
-  /** The number of jobs that may have had to run alone at each snapshot. Each such job can keep one worker idle. */
+  /**
+   * For each snapshot, the number of jobs that may have been quarantined (see `queue/quarantine.ts`). Each such job can
+   * keep one worker idle.
+   */
   readonly #isolations: { readonly atMs: number; readonly jobs: number }[] = [];
 
   constructor(simulation: Simulation, model: Model, auditor: Auditor) {
@@ -76,23 +80,23 @@ export class ProgressChecker {
     const { nowMs } = this.#simulation;
     this.#sampleWorkers();
     this.#sampleJobs();
-    const hasFreeWorker = this.#freeWorkers(nowMs - SUSPICIOUS_MS).length > 0;
+    const hasFreeWorker = this.#findFreeWorkers(nowMs - SUSPICIOUS_MS).length > 0;
     const busyGroups = this.#findBusyGroups(0.5);
     const isSuspicious = (wait: Wait): boolean =>
       (hasFreeWorker && wait.sinceMs <= nowMs - SUSPICIOUS_MS) || this.#findOvertaker(wait, busyGroups) !== undefined;
     if (![...this.#waits.values()].some(isSuspicious)) return;
     const snapshot = await this.#auditor.snapshot();
     this.#sampleJobs();
-    const exempt = this.#findQuarantined(snapshot);
-    const greedyGroups = this.#findBusyGroups(1);
+    const exemptJobs = this.#findQuarantined(snapshot);
+    const groupsOverBound = this.#findBusyGroups(1);
     for (const [waiter, wait] of this.#waits) {
-      if (wait.jobs.some((job) => exempt.has(job))) {
+      if (wait.jobs.some((job) => exemptJobs.has(job))) {
         this.#waits.delete(waiter);
         continue;
       }
       if (wait.jobs.some((job) => snapshot.get(job)?.state === 'running')) wait.claimedMs = nowMs;
       this.#checkLiveness(wait);
-      const overtaker = this.#findOvertaker(wait, greedyGroups);
+      const overtaker = this.#findOvertaker(wait, groupsOverBound);
       if (overtaker === undefined) continue;
       const others = `${overtaker.starts} jobs of ${JSON.stringify(overtaker.group.key)}`;
       this.#simulation.violate('Q9', `While the ${wait.jobs[0]?.name} was ready, ${others} started.`);
@@ -105,19 +109,19 @@ export class ProgressChecker {
     const [job] = wait.jobs as readonly [ModelJob];
     const isOverdue = Math.max(wait.sinceMs, wait.claimedMs) < nowMs - MAX_READY_MS;
     const waitedMs = isOverdue ? MAX_READY_MS : MAX_READY_MS + MAX_PREFETCHED_MS;
-    const idle = wait.sinceMs < nowMs - waitedMs ? this.#freeWorkers(nowMs - waitedMs) : [];
-    const isExcused = this.#isolations.some(({ atMs, jobs }) => atMs >= nowMs - waitedMs && jobs >= idle.length);
-    if (idle.length === 0 || isExcused) return;
-    const names = idle.map(({ process }) => process.name).join(', ');
+    const idleWorkers = wait.sinceMs < nowMs - waitedMs ? this.#findFreeWorkers(nowMs - waitedMs) : [];
+    const isExcused = this.#isolations.some(({ atMs, jobs }) => atMs >= nowMs - waitedMs && jobs >= idleWorkers.length);
+    if (idleWorkers.length === 0 || isExcused) return;
+    const names = idleWorkers.map(({ process }) => process.name).join(', ');
     const state = `${isOverdue ? 'ready' : 'prefetched'} for ${nowMs - wait.sinceMs} ms`;
     simulation.violate('Q8', `The ${job.name} has been ${state}, while ${names} had a free slot.`, job);
   }
 
-  /** Returns the groups that have started more jobs than this share of Q9's bound. */
-  #findBusyGroups(share: number): BusyGroup[] {
+  /** Returns the groups that have started more jobs than this fraction of the bound that Q9 sets. */
+  #findBusyGroups(fraction: number): BusyGroup[] {
     const workers = this.#model.workers.filter(({ state }) => state === 'working' || state === 'stopping').length;
     return this.#simulation.settings.groups.flatMap((group) => {
-      const starts = Math.floor(share * (3 * Math.max(...group.limits) + 2 * workers + 4)) + 1;
+      const starts = Math.floor(fraction * (3 * Math.max(...group.limits) + 2 * workers + 4)) + 1;
       const times = this.#model.jobsOf(group).flatMap(({ attempts }) => attempts[0]?.startedMs ?? []);
       const sinceMs = times.sort((a, b) => a - b).at(-starts);
       return sinceMs === undefined ? [] : [{ group, starts, sinceMs }];
@@ -125,14 +129,14 @@ export class ProgressChecker {
   }
 
   #findOvertaker({ jobs, sinceMs, claimedMs }: Wait, busyGroups: readonly BusyGroup[]): BusyGroup | undefined {
-    const [{ group: own, plan }] = jobs as readonly [ModelJob];
-    if (own?.priority === null || busyGroups.length === 0) return undefined;
+    const [{ group: ownGroup, plan }] = jobs as readonly [ModelJob];
+    if (ownGroup?.priority === null || busyGroups.length === 0) return undefined;
     const ownStarts =
-      own === null ? [] : this.#model.jobsOf(own).map(({ attempts }) => attempts.at(-1)?.startedMs ?? 0);
+      ownGroup === null ? [] : this.#model.jobsOf(ownGroup).map(({ attempts }) => attempts.at(-1)?.startedMs ?? 0);
     // A job added by a clock that is ahead sorts after the jobs that others add within the skew.
     const fromMs = Math.max(sinceMs, claimedMs, ...ownStarts) + 2 * this.#simulation.settings.maxSkewMs;
     return busyGroups.find(
-      (busy) => busy.group !== own && busy.group.priority === plan.priority && busy.sinceMs > fromMs,
+      (busy) => busy.group !== ownGroup && busy.group.priority === plan.priority && busy.sinceMs > fromMs,
     );
   }
 
@@ -143,24 +147,24 @@ export class ProgressChecker {
   #findQuarantined(snapshot: Snapshot): ReadonlySet<ModelJob> {
     const { settings, nowMs } = this.#simulation;
     const lostMs = Math.max(...this.#model.workers.map(({ process, killedMs }) => killedMs ?? process.troubledUntilMs));
-    const crashed = [...snapshot].filter(([job, { state }]) => state !== 'failed' && job.createdMs <= lostMs);
-    const last = crashed.filter(([, { charged }]) => charged >= settings.attempts - 1);
+    const possiblyCrashed = [...snapshot].filter(([job, { state }]) => state !== 'failed' && job.createdMs <= lostMs);
+    const onLastAttempt = possiblyCrashed.filter(([, { charged }]) => charged >= settings.attempts - 1);
     const hasRunLong = ({ endedMs, startedMs }: Attempt): boolean => endedMs === null && startedMs < nowMs - ISOLATION_MS;
-    this.#isolations.push({ atMs: nowMs, jobs: last.filter(([job]) => !job.attempts.some(hasRunLong)).length });
-    const held = last.length === 0 ? [] : [...last, ...crashed.filter(([, { charged }]) => charged > 0)];
-    return new Set(held.map(([job]) => job));
+    this.#isolations.push({ atMs: nowMs, jobs: onLastAttempt.filter(([job]) => !job.attempts.some(hasRunLong)).length });
+    const exemptJobs = onLastAttempt.length === 0 ? [] : [...onLastAttempt, ...possiblyCrashed.filter(([, { charged }]) => charged > 0)];
+    return new Set(exemptJobs.map(([job]) => job));
   }
 
-  #freeWorkers(sinceMs: number): ModelWorker[] {
+  #findFreeWorkers(sinceMs: number): ModelWorker[] {
     return [...this.#freeSince].filter(([, freeMs]) => freeMs <= sinceMs).map(([worker]) => worker);
   }
 
   #sampleWorkers(): void {
     const { nowMs } = this.#simulation;
-    const free = this.#model.workers.filter(
+    const freeWorkers = this.#model.workers.filter(
       ({ state, attempts, concurrency }) => state === 'working' && this.#countOccupied(attempts) < concurrency,
     );
-    this.#freeSince = new Map(free.map((worker) => [worker, this.#freeSince.get(worker) ?? nowMs]));
+    this.#freeSince = new Map(freeWorkers.map((worker) => [worker, this.#freeSince.get(worker) ?? nowMs]));
   }
 
   #countOccupied(attempts: readonly Attempt[]): number {
@@ -174,8 +178,8 @@ export class ProgressChecker {
     const wallMs = Math.min(...working.map(({ process }) => process.clock.wallMs()));
     const isDue = (job: ModelJob): boolean =>
       job.isPending && job.isStored !== 'no' && job.latestDueMs <= wallMs && this.#countOccupied(job.attempts) === 0;
-    const due = this.#model.jobs.filter(isDue);
-    this.#dueSince = new Map(due.map((job) => [job, this.#dueSince.get(job) ?? nowMs]));
+    const dueJobs = this.#model.jobs.filter(isDue);
+    this.#dueSince = new Map(dueJobs.map((job) => [job, this.#dueSince.get(job) ?? nowMs]));
     const waits = new Map<ModelJob | Group, Wait>();
     const recordWait = (waiter: ModelJob | Group, jobs: readonly ModelJob[]): void => {
       const { sinceMs, claimedMs } = this.#waits.get(waiter) ?? { sinceMs: nowMs, claimedMs: 0 };
@@ -183,7 +187,7 @@ export class ProgressChecker {
       waits.set(waiter, { jobs, sinceMs: Math.max(sinceMs, dueSinceMs), claimedMs });
     };
     const isAdmitted = (job: ModelJob): boolean => job.group === null || (job.attempts.length > 0 && !job.isMoved);
-    for (const job of due) if (isAdmitted(job)) recordWait(job, [job]);
+    for (const job of dueJobs) if (isAdmitted(job)) recordWait(job, [job]);
     for (const group of this.#simulation.settings.groups) {
       const queued = this.#model.jobsOf(group).filter((job) => this.#dueSince.has(job) && !isAdmitted(job));
       if (queued.length > 0 && this.#hasRoom(group)) recordWait(group, queued);

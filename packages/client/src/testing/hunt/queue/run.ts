@@ -1,4 +1,7 @@
-/** One run of the job queue's search: a backlog, a fault phase, a quiet phase, and an audit of what remains. */
+/**
+ * One simulated run that tests the job queue: a backlog, a fault phase, a fault-free phase, and an audit of what
+ * remains. Q1, Q2 and so on are the invariants of `queue/SPEC.md`.
+ */
 import type { ProgramTypes, Scenario } from '@polder/testing';
 import { clientScenario } from '../environment.ts';
 import type { BugInjection } from '../world.ts';
@@ -71,7 +74,7 @@ class Run {
     simulation.log('the quiet phase begins');
     const progress = new ProgressChecker(simulation, this.#model, this.#auditor);
     if (settings.rateLimit === undefined) simulation.background(progress.run());
-    await this.#act(settings.quietPhaseMs);
+    await this.#runActors(settings.quietPhaseMs);
     await this.#auditor.checkGauges();
     await this.#drain();
     this.#safety.checkOrder();
@@ -82,19 +85,19 @@ class Run {
   /** `backlog` is the number of jobs to add in one call while faults are active. */
   async #runFaultPhase(backlog: number): Promise<void> {
     const faults = new FaultInjector(this.#simulation);
-    const acting = Promise.all([
+    const actors = Promise.all([
       this.#producers[0]?.addAll(backlog),
-      this.#act(this.#simulation.settings.faultPhaseMs),
+      this.#runActors(this.#simulation.settings.faultPhaseMs),
     ]);
-    this.#simulation.background(acting);
+    this.#simulation.background(actors);
     await this.#simulation.clock.sleep(this.#simulation.settings.faultPhaseMs);
-    await faults.end(acting);
+    await faults.end(actors);
     await this.#operator.settlePause();
     await this.#auditor.snapshot();
   }
 
   /** Runs the producers, the operator and worker replacements for `ms`. Resolves when their last calls have ended. */
-  async #act(ms: number): Promise<void> {
+  async #runActors(ms: number): Promise<void> {
     const stop = new AbortController();
     await Promise.all([
       ...this.#producers.map((producer) => producer.run(stop.signal)),
@@ -107,17 +110,17 @@ class Run {
   async #replaceWorkers(stop: AbortSignal): Promise<void> {
     const simulation = this.#simulation;
     const { random, clock } = simulation;
-    const ways = (['stops', 'closes', 'kills'] as const).filter((way) => simulation.has(way));
-    while (ways.length > 0) {
+    const stopMethods = (['stops', 'closes', 'kills'] as const).filter((method) => simulation.has(method));
+    while (stopMethods.length > 0) {
       await clock.sleep(random.between(1, Math.min(MAX_REPLACE_MS, 10 * simulation.settings.addEveryMs)), stop);
       if (stop.aborted) return;
       // A rolling deployment replaces all workers, oldest first.
       const { working } = this.#pool;
-      const way = random.pick(ways);
+      const method = random.pick(stopMethods);
       for (const worker of random.chance(0.2) ? working.slice(0, 5) : [random.pick(working)]) {
         if (worker.state !== 'working') continue;
-        if (way === 'kills') this.#pool.kill(worker);
-        else simulation.background(this.#pool.stop(worker, way === 'stops' ? 'signal' : 'close'));
+        if (method === 'kills') this.#pool.kill(worker);
+        else simulation.background(this.#pool.stop(worker, method === 'stops' ? 'signal' : 'close'));
         await clock.sleep(random.pick([1, 100, 500]));
         this.#pool.start(worker.concurrency);
       }
@@ -129,9 +132,9 @@ class Run {
     const simulation = this.#simulation;
     const { clock, settings } = simulation;
     const model = this.#model;
-    for (let progressMs = simulation.nowMs; ; await clock.sleep(POLL_MS)) {
+    for (let lastProgressMs = simulation.nowMs; ; await clock.sleep(POLL_MS)) {
       const attempts = model.workers.flatMap((worker) => worker.attempts);
-      progressMs = Math.max(progressMs, ...attempts.map(({ startedMs }) => startedMs));
+      lastProgressMs = Math.max(lastProgressMs, ...attempts.map(({ startedMs }) => startedMs));
       if (simulation.server.revision > MAX_WRITES_PER_EVENT * (100 + model.jobs.length + attempts.length)) {
         throw new Violation(
           'Q8',
@@ -141,15 +144,15 @@ class Run {
       }
       const isBusy = attempts.some(({ endedMs }) => endedMs === null || endedMs > simulation.nowMs - POLL_MS);
       if (isBusy || simulation.nowMs < model.excusedUntilMs + POLL_MS) continue;
-      const pending = [...(await this.#auditor.snapshot()).keys()].filter(({ isPending }) => isPending);
-      const [first] = pending;
+      const pendingJobs = [...(await this.#auditor.snapshot()).keys()].filter(({ isPending }) => isPending);
+      const [first] = pendingJobs;
       if (first === undefined) return clock.sleep(CLEANUP_MS);
       const slowestMs = clock.wallMs() - settings.maxSkewMs;
-      const dueInMs = Math.max(...pending.map(({ latestDueMs }) => latestDueMs)) - slowestMs;
-      if (dueInMs > MAX_IDLE_MS && simulation.nowMs > progressMs + 3_000) {
-        await this.#skip(dueInMs);
-        progressMs = simulation.nowMs;
-      } else if (simulation.nowMs > progressMs + MAX_STALL_MS) {
+      const dueInMs = Math.max(...pendingJobs.map(({ latestDueMs }) => latestDueMs)) - slowestMs;
+      if (dueInMs > MAX_IDLE_MS && simulation.nowMs > lastProgressMs + 3_000) {
+        await this.#skipTime(dueInMs);
+        lastProgressMs = simulation.nowMs;
+      } else if (simulation.nowMs > lastProgressMs + MAX_STALL_MS) {
         throw new Violation(
           'Q8',
           `The ${first.name} is not over, and no job has started for ${MAX_STALL_MS} ms.`,
@@ -159,7 +162,7 @@ class Run {
     }
   }
 
-  async #skip(ms: number): Promise<void> {
+  async #skipTime(ms: number): Promise<void> {
     const simulation = this.#simulation;
     await this.#pool.stopAll();
     simulation.log(`${ms} ms pass without workers`);

@@ -1,14 +1,17 @@
-/** Checks Q1 to Q7 whenever an attempt starts or ends. */
+/** Checks the safety invariants Q1 to Q7 of `queue/SPEC.md` whenever an attempt starts or ends. */
 import { type Attempt, isUndisturbed, type Model, type ModelJob } from './model.ts';
 import type { Invariant, Simulation } from './simulation.ts';
 
 /** The maximum time that a fault-free worker needs to notice that its job was cancelled. */
-const NOTICE_MS = 2_000;
+const MAX_CANCEL_DELAY_MS = 2_000;
 
 export class SafetyChecker {
   readonly #simulation: Simulation;
   readonly #model: Model;
-  /** For each job, the number of charged attempts that never started or should not have counted. */
+  /**
+   * For each job, the number of attempts that were counted against its limit ("charged") although they never started or
+   * should have been free.
+   */
   readonly #overcharges = new Map<ModelJob, number>();
 
   constructor(simulation: Simulation, model: Model) {
@@ -38,7 +41,7 @@ export class SafetyChecker {
   checkEnd(attempt: Attempt): void {
     const { job, startedMs, handle } = attempt;
     if (job.cancelledRunningMs === null || !isUndisturbed(attempt)) return;
-    if (this.#simulation.nowMs < Math.max(startedMs, job.cancelledRunningMs) + NOTICE_MS) return;
+    if (this.#simulation.nowMs < Math.max(startedMs, job.cancelledRunningMs) + MAX_CANCEL_DELAY_MS) return;
     attempt.hasUsedSignal = true;
     if (!handle.signal.aborted) this.#violate('Q4', job, 'was cancelled, but its signal is not aborted');
   }
@@ -69,11 +72,11 @@ export class SafetyChecker {
         return starts.length === 0 ? [] : [{ job, first: starts[0] as number, last: starts.at(-1) as number }];
       });
       for (const { job, first } of spans) {
-        const ahead = spans.filter(
+        const earlierJobs = spans.filter(
           (other) => other.last > first && !other.job.isMoved && (other.first < first || other.job.precedes(job)),
         );
-        if (ahead.length < Math.max(...group.limits)) continue;
-        const serials = ahead.map((other) => other.job.serial).join(', ');
+        if (earlierJobs.length < Math.max(...group.limits)) continue;
+        const serials = earlierJobs.map((other) => other.job.serial).join(', ');
         return this.#violate('Q5', job, `started while earlier jobs of its group were not over: ${serials}`);
       }
     }
@@ -93,17 +96,17 @@ export class SafetyChecker {
     }
   }
 
-  #checkCharges(job: ModelJob, charged: number): void {
-    const isFree = (attempt: Attempt): boolean => attempt.outcome === 'interrupted' && isUndisturbed(attempt);
-    const excess = charged - job.attempts.filter((attempt) => !isFree(attempt)).length;
+  #checkCharges(job: ModelJob, chargedAttempts: number): void {
+    const isUncharged = (attempt: Attempt): boolean => attempt.outcome === 'interrupted' && isUndisturbed(attempt);
+    const excess = chargedAttempts - job.attempts.filter((attempt) => !isUncharged(attempt)).length;
     if (excess <= (this.#overcharges.get(job) ?? 0)) return;
     this.#overcharges.set(job, excess);
-    const total = [...this.#overcharges.values()].reduce((sum, count) => sum + count, 0);
-    const lost = this.#model.lostIncarnations();
-    const allowed = lost.reduce((sum, { concurrency }) => sum + concurrency, 0);
-    if (total <= allowed && excess <= lost.length) return;
-    const sum = `That makes ${total} wrong charges, and ${lost.length} lost workers explain ${allowed}`;
-    this.#violate('Q3', job, `was charged ${charged} attempts, which is ${excess} too many. ${sum}`);
+    const total = [...this.#overcharges.values()].reduce((explanation, count) => explanation + count, 0);
+    const lostWorkers = this.#model.lostIncarnations();
+    const allowedOvercharges = lostWorkers.reduce((explanation, { concurrency }) => explanation + concurrency, 0);
+    if (total <= allowedOvercharges && excess <= lostWorkers.length) return;
+    const explanation = `That makes ${total} wrong charges, and ${lostWorkers.length} lost workers explain ${allowedOvercharges}`;
+    this.#violate('Q3', job, `was charged ${chargedAttempts} attempts, which is ${excess} too many. ${explanation}`);
   }
 
   #checkDue(job: ModelJob, previous: Attempt | undefined): void {
@@ -118,30 +121,34 @@ export class SafetyChecker {
     const { group } = job;
     if (group === null) return;
     const limit = Math.max(...group.limits);
-    const executing = this.#model
+    const executingAttempts = this.#model
       .jobsOf(group)
       .filter((other) => !other.isCommitted && other.isRemoved === 'no')
       .flatMap(({ attempts }) => attempts.filter(({ endedMs }) => endedMs === null));
-    if (executing.length < limit) return;
-    const held = executing.filter((attempt) => {
+    if (executingAttempts.length < limit) return;
+    const slotHolders = executingAttempts.filter((attempt) => {
       if (attempt.lease === attempt.worker.process.revokedLease) return false;
-      // Reading the signal counts as using it, so the checker does that only now.
+      // Reading the signal counts as the handler using it, which changes the outcome of an aborted attempt. So the
+      // checker reads it only when it has to.
       attempt.hasUsedSignal = true;
       return !attempt.handle.signal.aborted;
     });
-    if (held.length < limit) return;
-    const serials = held.map((attempt) => attempt.job.serial).join(', ');
+    if (slotHolders.length < limit) return;
+    const serials = slotHolders.map((attempt) => attempt.job.serial).join(', ');
     this.#violate('Q6', job, `starts beside ${serials}, although the limit is ${limit}`);
   }
 
-  /** A pause or a slow response may separate a start from its permit, so only undisturbed attempts count. */
+  /**
+   * A process pause or a slow response may delay a start well past its rate-limit permit, so only attempts of
+   * fault-free workers count.
+   */
   #checkRate(attempt: Attempt): void {
     const { rateLimit } = this.#simulation.settings;
     if (rateLimit === undefined || !isUndisturbed(attempt)) return;
     const { limit, per } = rateLimit;
     const isRecent = (other: Attempt): boolean => other.startedMs > attempt.startedMs - per && isUndisturbed(other);
-    const recent = this.#model.workers.flatMap(({ attempts }) => attempts.filter(isRecent)).length;
-    if (recent >= limit) this.#violate('Q7', attempt.job, `starts after ${recent} others within ${per} ms`);
+    const recentCount = this.#model.workers.flatMap(({ attempts }) => attempts.filter(isRecent)).length;
+    if (recentCount >= limit) this.#violate('Q7', attempt.job, `starts after ${recentCount} others within ${per} ms`);
   }
 
   #violate(invariant: Invariant, job: ModelJob, predicate: string): void {

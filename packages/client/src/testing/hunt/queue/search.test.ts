@@ -6,10 +6,10 @@ import { queueScenario } from './run.ts';
 import type { Invariant } from './simulation.ts';
 
 /** Seeds that `npm test` runs. `npm run hunt:client -- --export queue` runs more. */
-const SEEDS = Array.from({ length: 60 }, (_, at) => at + 1);
+const SEEDS = Array.from({ length: 60 }, (_, index) => index + 1);
 /**
- * Any change to the queue changes what a seed does, so the search tries this many seeds, starting at the one in the
- * zoo's README.
+ * Any change to the queue changes what a seed does, so each test tries this many seeds, starting at the one listed in
+ * the README of the zoo (the catalogue of injected bugs).
  */
 const MAX_SEEDS = 1_000;
 const TIMEOUT_MS = 300_000;
@@ -23,13 +23,13 @@ test.each(SEEDS)('the queue keeps its invariants under general faults: seed %i',
 });
 
 test('runs are deterministic: the same seed gives the same hash, and another seed a different one', async () => {
-  const [one, again, other] = [await play(scenario, 7), await play(scenario, 7), await play(scenario, 8)];
-  expect(again.hash).toBe(one.hash);
-  expect(other.hash).not.toBe(one.hash);
+  const [firstRun, sameSeedRun, otherSeedRun] = [await play(scenario, 7), await play(scenario, 7), await play(scenario, 8)];
+  expect(sameSeedRun.hash).toBe(firstRun.hash);
+  expect(otherSeedRun.hash).not.toBe(firstRun.hash);
 });
 
 describe('the search catches each injected bug', { timeout: TIMEOUT_MS }, () => {
-  const zoo = readFileSync(
+  const zooReadme = readFileSync(
     new URL('../../../../../core/src/verification/protocols/zoo/README.md', import.meta.url),
     'utf8',
   );
@@ -38,12 +38,12 @@ describe('the search catches each injected bug', { timeout: TIMEOUT_MS }, () => 
     const bugs = QUEUE_BUGS.filter((bug) => bug.invariant === invariant);
     if (bugs.length === 0) throw new Error(`No injected bug violates ${invariant}. Add one to bugs.ts.`);
     test.each(bugs)('$id', async ({ id, injection }) => {
-      const from = Number(new RegExp(`^\\| \`${id}\` \\|.*\\| (\\d+) \\| ${invariant} \\|$`, 'm').exec(zoo)?.[1]);
-      expect(from, "its seed in the zoo's README").toBeGreaterThan(0);
-      const buggy = queueScenario(injection);
-      let seed = from;
-      while (seed < from + MAX_SEEDS && (await play(buggy, seed)).violation?.rule !== invariant) seed++;
-      expect(seed, `POLDER_BUG=${id} npm run hunt:client -- --seeds 1000`).toBeLessThan(from + MAX_SEEDS);
+      const firstSeed = Number(new RegExp(`^\\| \`${id}\` \\|.*\\| (\\d+) \\| ${invariant} \\|$`, 'm').exec(zooReadme)?.[1]);
+      expect(firstSeed, "its seed in the zoo's README").toBeGreaterThan(0);
+      const buggyScenario = queueScenario(injection);
+      let seed = firstSeed;
+      while (seed < firstSeed + MAX_SEEDS && (await play(buggyScenario, seed)).violation?.rule !== invariant) seed++;
+      expect(seed, `POLDER_BUG=${id} npm run hunt:client -- --seeds 1000`).toBeLessThan(firstSeed + MAX_SEEDS);
     });
   }
 
