@@ -33,9 +33,9 @@ function findUnknownWord(words: readonly string[]): string | undefined {
   }
   if (command === program) return `polder ${words[0]}`;
   const flags = words.filter((word) => /^--?[a-z]/.test(word)).map((word) => word.split('=')[0] ?? '');
-  const known = ['--help', ...command.options.flatMap(({ long, short }) => [long, short])];
-  const wrong = flags.find((flag) => !known.includes(flag));
-  return wrong && `polder ${command.name()} ${wrong}`;
+  const knownFlags = ['--help', ...command.options.flatMap(({ long, short }) => [long, short])];
+  const unknownFlag = flags.find((flag) => !knownFlags.includes(flag));
+  return unknownFlag && `polder ${command.name()} ${unknownFlag}`;
 }
 
 test.each(documentationPages())('%s shows commands and flags that exist', (path) => {

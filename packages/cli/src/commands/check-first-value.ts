@@ -20,15 +20,15 @@ const SEEN = 'seen';
 const MAX_SHOWN_KEYS = 8;
 
 /** Parses one `--first-value` and adds it to those before it. */
-export function addFirstValue(toJson: string, before: GivenValues = {}): GivenValues {
-  if (toJson === SEEN) return { ...before, seen: true };
-  const forAll = tryParseJson(toJson);
+export function addFirstValue(text: string, before: GivenValues = {}): GivenValues {
+  if (text === SEEN) return { ...before, seen: true };
+  const forAll = tryParseJson(text);
   if (forAll !== undefined) return { ...before, firstValue: forAll };
   // Keys and values may themselves contain `=`.
-  for (let equalsIndex = toJson.indexOf('='); equalsIndex >= 0; equalsIndex = toJson.indexOf('=', equalsIndex + 1)) {
-    const value = tryParseJson(toJson.slice(equalsIndex + 1));
+  for (let equalsIndex = text.indexOf('='); equalsIndex >= 0; equalsIndex = text.indexOf('=', equalsIndex + 1)) {
+    const value = tryParseJson(text.slice(equalsIndex + 1));
     if (value === undefined) continue;
-    return { ...before, firstValues: new Map(before.firstValues).set(toJson.slice(0, equalsIndex), value) };
+    return { ...before, firstValues: new Map(before.firstValues).set(text.slice(0, equalsIndex), value) };
   }
   throw new InvalidArgumentError(`It must be JSON, such as 0 or '"text"', or KEY=JSON for one key, or "${SEEN}".`);
 }
@@ -51,11 +51,11 @@ export function resolveFirstValues(
   events: readonly HistoryEvent[],
 ): { readonly values: FirstValues; readonly lines: readonly string[] } {
   const keys = new Set(events.map(({ key }) => key));
-  const unknown = [...(given.firstValues?.keys() ?? [])].find((key) => !keys.has(key));
-  if (unknown !== undefined) {
-    const what = `--first-value names the key ${JSON.stringify(unknown)}, which no operation uses`;
-    const known = [...keys].slice(0, MAX_SHOWN_KEYS).map((key) => JSON.stringify(key));
-    throw new PolderError('InvalidFirstValue', `${what}. Use one of ${known.join(', ')}`);
+  const unknownKey = [...(given.firstValues?.keys() ?? [])].find((key) => !keys.has(key));
+  if (unknownKey !== undefined) {
+    const problem = `--first-value names the key ${JSON.stringify(unknownKey)}, which no operation uses`;
+    const knownKeys = [...keys].slice(0, MAX_SHOWN_KEYS).map((key) => JSON.stringify(key));
+    throw new PolderError('InvalidFirstValue', `${problem}. Use one of ${knownKeys.join(', ')}`);
   }
   if (seen !== true) return { values: given, lines: [] };
   const inferred = [...firstValuesSeen(events)].filter(([key]) => given.firstValues?.has(key) !== true);

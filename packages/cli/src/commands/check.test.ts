@@ -200,11 +200,11 @@ test('states the assumed initial value, which --first-value overrides', async ()
   });
   const signs = read(0, 'a=b', 'c=d');
   expect((await check(signs, '--first-value', 'a=b="c=d"')).code).toBe(0);
-  for (const [given, message] of [
+  for (const [flagValue, message] of [
     ['x=7', 'names the key "x", which no operation uses. Use one of "a", "b", "c"'],
     ['old text', 'It must be JSON'],
   ] as const) {
-    expect(await check(history, '--first-value', given)).toMatchObject({
+    expect(await check(history, '--first-value', flagValue)).toMatchObject({
       code: 2,
       progress: expect.stringContaining(message),
     });
@@ -227,17 +227,17 @@ test('a kv history may start at any revision, and may contain kv transactions', 
 });
 
 /** Returns operations that are all invoked first, and then complete in order. */
-function overlapping(key: string, f: string, values: readonly unknown[], process?: string): string[] {
+function overlappingOperations(key: string, f: string, values: readonly unknown[], process?: string): string[] {
   return ['invoke', 'ok'].flatMap((type) =>
-    values.map((value, at) => {
+    values.map((value, index) => {
       const eventValue = type === 'invoke' && f === 'dequeue' ? null : value;
-      return JSON.stringify({ process: process ?? at, type, f, key, value: eventValue });
+      return JSON.stringify({ process: process ?? index, type, f, key, value: eventValue });
     }),
   );
 }
 
 test('check refers to clients by name, in text and in JSON', async () => {
-  const history = [...overlapping('a', 'enqueue', [1], 'ann'), ...overlapping('a', 'dequeue', [2], 'bob')].join('\n');
+  const history = [...overlappingOperations('a', 'enqueue', [1], 'ann'), ...overlappingOperations('a', 'dequeue', [2], 'bob')].join('\n');
   expect((await check(history)).out).toMatch(/Process bob dequeued 2.*process ann enqueue 1/s);
   const { violation } = JSON.parse((await check(history, '--json')).out);
   expect(violation).toMatchObject({ operation: { process: 'bob' }, order: [{ process: 'ann' }] });
@@ -245,10 +245,10 @@ test('check refers to clients by name, in text and in JSON', async () => {
 
 test('check reports a prefix as valid only if the search for every key covered it', async () => {
   const hard = [
-    ...overlapping('a', 'enqueue', [0, 1, 2, 3, 4, 5]),
-    ...[0, 1, 2, 3, 4, 5, 0].flatMap((value) => overlapping('a', 'dequeue', [value])),
+    ...overlappingOperations('a', 'enqueue', [0, 1, 2, 3, 4, 5]),
+    ...[0, 1, 2, 3, 4, 5, 0].flatMap((value) => overlappingOperations('a', 'dequeue', [value])),
   ];
-  const ghost = overlapping('b', 'dequeue', ['ghost']);
+  const ghost = overlappingOperations('b', 'dequeue', ['ghost']);
   const { code, out } = await check([...hard, ...ghost].join('\n'), '--max-states', '20');
   expect(code).toBe(1);
   expect(out).toContain('the first 28 events cannot be explained; the search of key "a" was cut short');
@@ -260,5 +260,5 @@ test('check reports a prefix as valid only if the search for every key covered i
 
 test('check also counts the anomalies that it does not describe', async () => {
   const reads = Array.from({ length: 20 }, (_, value) => [['r', 'x', value]]);
-  expect((await check(overlapping('', 'txn', reads).join('\n'))).out).toMatch(/20 anomalies.*and 15 more/s);
+  expect((await check(overlappingOperations('', 'txn', reads).join('\n'))).out).toMatch(/20 anomalies.*and 15 more/s);
 });

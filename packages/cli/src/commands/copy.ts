@@ -55,40 +55,40 @@ export function addCopy(program: Command, terminal: Terminal): void {
 }
 
 async function run(flags: CopyFlags, terminal: Terminal, interrupted: AbortSignal): Promise<void> {
-  const opened: { close(): Promise<void> }[] = [];
+  const openStores: { close(): Promise<void> }[] = [];
   const open = async (list: string, user?: string, passwordFile?: string) => {
     const store = await connect(
       list.split(',').map((each) => each.trim()),
       { ...(await connectOptions(flags, list, user, passwordFile)), signal: interrupted },
     );
-    opened.push(store);
+    openStores.push(store);
     return store;
   };
   try {
     const source = await open(flags.from, flags.fromUser, flags.fromPasswordFile);
     const target = await open(flags.to, flags.toUser, flags.toPasswordFile);
     const phases = new PhaseTracker(terminal, interrupted);
-    const copied = await copy(source, target, {
+    const result = await copy(source, target, {
       signal: phases.stop,
       until: flags.once ? undefined : phases.end,
       replace: flags.replace,
       raiseRevision: flags.raise,
       onProgress: (progress) => phases.report(progress),
     });
-    if (!copied.isQuiet) {
+    if (!result.isQuiet) {
       const text =
         'The source has changed since the last comparison began: a lease has ended, or a program still writes to it.';
       terminal.progress(`${text} What such a program writes from now on will be missing in the target.`);
     }
-    const { keys, leased, digest, sourceRevision, targetRevision } = copied;
+    const { keys, leased, digest, sourceRevision, targetRevision } = result;
     const text = `Both clusters have the same ${keys} keys, with the digest ${digest}.`;
     const rest = leased === 0 ? '' : ` ${leased} keys with a lease were left out; their owners create them again.`;
     const revisions = `The target is at revision ${targetRevision}, the source at ${sourceRevision}.`;
-    terminal.data(flags.json ? JSON.stringify(copied) : `${text}${rest} ${revisions}`);
+    terminal.data(flags.json ? JSON.stringify(result) : `${text}${rest} ${revisions}`);
   } catch (error) {
     throw toUserError(error, interrupted);
   } finally {
-    await Promise.all(opened.map((store) => store.close()));
+    await Promise.all(openStores.map((store) => store.close()));
   }
 }
 
@@ -98,9 +98,9 @@ async function connectOptions(
   user: string | undefined,
   passwordFile: string | undefined,
 ): Promise<ConnectOptions> {
-  const given = { ...(user === undefined ? {} : { user }), ...(passwordFile === undefined ? {} : { passwordFile }) };
-  const isWhole = await isWholeName({ ...files, ...given, endpoints: list });
-  const login = resolveUser({ ...given, isWholeName: isWhole }, process.env);
+  const loginFlags = { ...(user === undefined ? {} : { user }), ...(passwordFile === undefined ? {} : { passwordFile }) };
+  const isWhole = await isWholeName({ ...files, ...loginFlags, endpoints: list });
+  const login = resolveUser({ ...loginFlags, isWholeName: isWhole }, process.env);
   useCredentials(files);
   return { tls: list.includes('https://') ? credentialsFor('https:') : undefined, user: login ?? undefined };
 }

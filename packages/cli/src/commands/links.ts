@@ -7,10 +7,10 @@ import { CommandError, ExitCode } from '../exit-code.ts';
 export type LinkPlan = ReadonlyMap<string, readonly LinkFault[]>;
 
 /** Parses `a,b`. Throws for unknown and repeated names. */
-export function parseGroup(text: string, known: readonly string[]): string[] {
+export function parseGroup(text: string, memberNames: readonly string[]): string[] {
   const names = text.split(',').map((name) => name.trim());
   for (const name of names) {
-    if (!known.includes(name)) throw usageError(`There is no member "${name}". The members are ${known.join(', ')}.`);
+    if (!memberNames.includes(name)) throw usageError(`There is no member "${name}". The members are ${memberNames.join(', ')}.`);
   }
   if (new Set(names).size !== names.length) throw usageError(`"${text}" names a member twice.`);
   return names;
@@ -43,7 +43,7 @@ export async function applyPlan(located: LocatedCluster, plan: LinkPlan): Promis
   const chosen = located.members.filter((member) => plan.has(member.name));
   // Checks reachability first, because a member that is down would leave the plan half applied.
   const statuses = await Promise.all(chosen.map(({ url }) => fetchStatus(url)));
-  const unreachable = chosen.filter((_, at) => statuses[at] === null).map(({ name }) => name);
+  const unreachable = chosen.filter((_, index) => statuses[index] === null).map(({ name }) => name);
   if (unreachable.length > 0) {
     const text = `${unreachable.join(', ')} does not answer, so no link was changed. Start or resume it, or leave it out.`;
     throw new CommandError(ExitCode.failure, text);

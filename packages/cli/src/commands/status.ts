@@ -43,8 +43,8 @@ export async function collectStatus(located: LocatedCluster): Promise<StatusRow[
 
 /** Returns the voters' names, from the newest configuration that any member knows. */
 function findVoters(statuses: readonly (MemberStatus | null)[]): ReadonlySet<string> {
-  const known = statuses.filter((status) => status !== null);
-  const newest = known.toSorted((a, b) => b.configuration.index - a.configuration.index).find(isMember);
+  const responses = statuses.filter((status) => status !== null);
+  const newest = responses.toSorted((a, b) => b.configuration.index - a.configuration.index).find(isMember);
   return new Set((newest?.members ?? []).filter(({ isLearner }) => !isLearner).map(({ name }) => name));
 }
 
@@ -104,13 +104,13 @@ export function statusJson(rows: readonly StatusRow[]): string {
 
 export function statusTable(rows: readonly StatusRow[]): string {
   const progress = ['TERM', 'COMMIT', 'APPLIED', 'LAST INDEX', 'KEYS', 'RULES'];
-  const heads = ['MEMBER', 'STATE', 'ROLE', ...progress, 'CONNECTED TO', 'CLIENT URL', 'PID'];
+  const headers = ['MEMBER', 'STATE', 'ROLE', ...progress, 'CONNECTED TO', 'CLIENT URL', 'PID'];
   const cell = (value: string | number | null): string => (value === null ? '-' : String(value));
   const table = formatTable(
-    heads,
+    headers,
     rows.map((row) => [
       row.name,
-      shownState(row),
+      displayState(row),
       cell(row.role),
       cell(row.term),
       cell(row.commit),
@@ -131,7 +131,7 @@ export function statusTable(rows: readonly StatusRow[]): string {
 }
 
 /** Returns the state to show in the table. The names in the JSON are a public API and must not change. */
-function shownState({ state, whyNoSpace, whyCorrupt, isDiskStalled }: StatusRow): string {
+function displayState({ state, whyNoSpace, whyCorrupt, isDiskStalled }: StatusRow): string {
   if (state === 'failed') return 'unreachable';
   if (state !== 'healthy') return state;
   if (whyCorrupt !== null) return 'corrupt';

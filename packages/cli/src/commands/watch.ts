@@ -34,9 +34,9 @@ export async function watch(
   signal: AbortSignal,
 ): Promise<void> {
   const range = { key: firstKey(key), rangeEnd: rangeEnd(key, end, options) };
-  const next = 1 + (await readRevision(located, range));
-  const first = options.rev ?? next;
-  if (first > next) terminal.progress(`Waiting for revision ${first}. The store is at ${next - 1}.`);
+  const nextRevision = 1 + (await readRevision(located, range));
+  const firstRevision = options.rev ?? nextRevision;
+  if (firstRevision > nextRevision) terminal.progress(`Waiting for revision ${firstRevision}. The store is at ${nextRevision - 1}.`);
   let isLost = false;
   const client = clientFor(
     located.members.map(({ url }) => url),
@@ -50,8 +50,8 @@ export async function watch(
     },
   );
   try {
-    const changes = client.watch(range, { from: Math.min(first, next), previous: options.prevKv ?? false, signal });
-    for await (const change of changes) if (change.revision >= first) print(change, options, terminal);
+    const changes = client.watch(range, { from: Math.min(firstRevision, nextRevision), previous: options.prevKv ?? false, signal });
+    for await (const change of changes) if (change.revision >= firstRevision) print(change, options, terminal);
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
     if (error.code !== 'Compacted') throw asCommandError('read', error);
@@ -79,10 +79,10 @@ async function readRevision(located: LocatedCluster, { key }: Range): Promise<nu
 function print(change: Change, { json = false }: WatchOptions, terminal: Terminal): void {
   const { type, keyBytes, revision, previous } = change;
   if (json) {
-    const named = { ...textOrBase64('key', keyBytes), revision };
-    const now = type === 'put' ? { kv: keyValueJson(toStoredKey(change.entry)) } : {};
-    const before = previous === undefined ? {} : { prevKv: keyValueJson(toStoredKey(previous)) };
-    return terminal.data(JSON.stringify({ type, ...named, ...now, ...before }));
+    const keyFields = { ...textOrBase64('key', keyBytes), revision };
+    const currentFields = type === 'put' ? { kv: keyValueJson(toStoredKey(change.entry)) } : {};
+    const previousFields = previous === undefined ? {} : { prevKv: keyValueJson(toStoredKey(previous)) };
+    return terminal.data(JSON.stringify({ type, ...keyFields, ...currentFields, ...previousFields }));
   }
   terminal.data(type === 'put' ? 'PUT' : 'DELETE');
   const value = type === 'put' ? change.entry.bytes : new Uint8Array(0);

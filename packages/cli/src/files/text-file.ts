@@ -94,10 +94,10 @@ function maxFileBytes(): number {
 
 /** `size` is null if the total size is unknown, as for a pipe. */
 function tooLargeError(size: number | null, maxBytes: number, advice: string): CommandError {
-  const has = size === null ? 'has more' : `has ${Math.ceil(size / MIB)} MiB`;
-  const limit = `At most ${Math.floor(maxBytes / MIB)} MiB can be read, and the file ${has}`;
+  const sizeText = size === null ? 'has more' : `has ${Math.ceil(size / MIB)} MiB`;
+  const limit = `At most ${Math.floor(maxBytes / MIB)} MiB can be read, and the file ${sizeText}`;
   const mayFit = maxBytes < MAX_STRING_BYTES && (size ?? 0) <= MAX_STRING_BYTES;
   const memory = Math.ceil((MAX_STRING_BYTES / MIB) * MEMORY_PER_BYTE);
-  const more = `Or raise the limit to ${MAX_STRING_BYTES / MIB} MiB: NODE_OPTIONS=--max-old-space-size=${memory}`;
-  return new CommandError(ExitCode.unknown, [`${limit}. ${advice}`, ...(mayFit ? [more] : [])].join('\n'));
+  const raiseLimitAdvice = `Or raise the limit to ${MAX_STRING_BYTES / MIB} MiB: NODE_OPTIONS=--max-old-space-size=${memory}`;
+  return new CommandError(ExitCode.unknown, [`${limit}. ${advice}`, ...(mayFit ? [raiseLimitAdvice] : [])].join('\n'));
 }

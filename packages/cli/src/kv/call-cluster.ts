@@ -57,16 +57,16 @@ export async function callCluster<Name extends EtcdMethod>(
 export function asCommandError(type: 'read' | 'write', error: ClientError): CommandError {
   const { code, outcome } = error;
   const text = serverMessage(error);
-  const what = code === 'NoLeader' ? 'No leader' : code === 'Timeout' ? 'The request timed out' : text;
+  const problem = code === 'NoLeader' ? 'No leader' : code === 'Timeout' ? 'The request timed out' : text;
   if (outcome === 'unknown') {
     const advice = 'The write may have been applied, or may be applied later. Read the key before retrying.';
-    return new CommandError(ExitCode.unknown, `${what}. ${advice}`, { cause: error });
+    return new CommandError(ExitCode.unknown, `${problem}. ${advice}`, { cause: error });
   }
   if (code !== 'NoLeader' && code !== 'Timeout') {
     return new CommandError(ExitCode.failure, ADVICE.get(text) ?? text, { cause: error });
   }
   const consequence = type === 'write' ? ', so nothing was written' : '';
-  return new CommandError(ExitCode.failure, `${what}${consequence}. ${quorumAdvice()}`, { cause: error });
+  return new CommandError(ExitCode.failure, `${problem}${consequence}. ${quorumAdvice()}`, { cause: error });
 }
 
 /** Whether no member has received a request. */

@@ -13,7 +13,7 @@ test.each<[string, Partial<ProcessInfo>]>([
 });
 
 test.each<[string, Partial<ProcessInfo>]>([
-  ['if a program reads the address', { stdout: {} }],
+  ['if stdout is not a TTY', { stdout: {} }],
   ['without a desktop', { env: { DISPLAY: '' } }],
   ['in CI', { env: { DISPLAY: ':0', CI: 'true' } }],
   ['through ssh', { env: { SSH_CONNECTION: '::1 50000 ::1 22' }, platform: 'darwin' }],

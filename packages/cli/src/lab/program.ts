@@ -35,8 +35,8 @@ export function addLab(program: Command, terminal: Terminal, setExit: (code: Exi
     .action(async (file: string | undefined, { port, open, ...flags }: LabFlags) => {
       const userScenario = await loadUserScenario(flags);
       const { fragment, files } = prepareFiles(file ?? null, userScenario);
-      const find = await findCluster(flags, terminal);
-      const server = await servePage(port, { live: find && new LiveView(find), opened: files });
+      const locateCluster = await findCluster(flags, terminal);
+      const server = await servePage(port, { live: locateCluster && new LiveView(locateCluster), opened: files });
       terminal.data(server.address + fragment);
       const shouldOpen = open && hasScreen(process);
       if (shouldOpen) void openBrowser(server.invite(fragment));

@@ -26,11 +26,11 @@ export async function scenarioCode(source: ScenarioFile, signal: AbortSignal): P
     throw error;
   });
   if (!isInLab) {
-    const what = `The lab cannot run ${source.path}, because its members use promises or are whole programs.`;
-    const why = 'The lab rewinds by copying the state of the members, and a pending promise cannot be copied.';
+    const problem = `The lab cannot run ${source.path}, because its members use promises or are whole programs.`;
+    const reason = 'The lab rewinds by copying the state of the members, and a pending promise cannot be copied.';
     const advice = 'writes a page for each violation, in which you can move through time';
     const command = `${polderCommand()} hunt --scenario ${shellWord(source.path)}${source.exported === 'default' ? '' : ` --export ${shellWord(source.exported)}`}`;
-    throw new CommandError(ExitCode.unknown, `${what} ${why} Instead, this command ${advice}: ${command}`);
+    throw new CommandError(ExitCode.unknown, `${problem} ${reason} Instead, this command ${advice}: ${command}`);
   }
   return { name: empty.scenario, members, code: await bundle(source) };
 }

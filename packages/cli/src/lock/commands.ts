@@ -130,8 +130,8 @@ async function hold(
   work: (holder: Holder) => Promise<number>,
 ): Promise<number> {
   const lossError = (): CommandError => {
-    const why = held.signal.aborted ? messageOf(held.signal.reason) : 'Its key was deleted.';
-    return new CommandError(ExitCode.failure, `Lost ${subject}. ${why}`);
+    const reason = held.signal.aborted ? messageOf(held.signal.reason) : 'Its key was deleted.';
+    return new CommandError(ExitCode.failure, `Lost ${subject}. ${reason}`);
   };
   try {
     const holder = await readHolder(store, name, held.token, AbortSignal.any([stop, held.signal]));

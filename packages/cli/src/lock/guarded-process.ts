@@ -51,8 +51,8 @@ async function startAndSupervise(file: string, args: readonly string[], options:
     if (child.pid === undefined) await once(child, 'spawn');
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
-    const why = code === 'ENOENT' ? 'command not found' : code === 'EACCES' ? 'permission denied' : code;
-    options.terminal.progress(`${options.terminal.style('red', 'error:')} Cannot run "${visibleText(file)}": ${why}.`);
+    const reason = code === 'ENOENT' ? 'command not found' : code === 'EACCES' ? 'permission denied' : code;
+    options.terminal.progress(`${options.terminal.style('red', 'error:')} Cannot run "${visibleText(file)}": ${reason}.`);
     return code === 'ENOENT' ? NOT_FOUND : NOT_EXECUTABLE;
   }
   const watchdog = HAS_GROUPS ? startWatchdog(child) : null;

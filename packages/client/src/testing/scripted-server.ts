@@ -120,8 +120,8 @@ export class ScriptedServer {
 
   #watch(message: Uint8Array, call: ServerCall): void {
     const send = (response: Partial<WatchResponse>): void => {
-      const whole = { ...WatchResponse.decode(new Uint8Array(0)), header: this.#header(), ...response };
-      call.send(WatchResponse.encode(whole).finish());
+      const fullResponse = { ...WatchResponse.decode(new Uint8Array(0)), header: this.#header(), ...response };
+      call.send(WatchResponse.encode(fullResponse).finish());
     };
     const { requestUnion: request } = WatchRequest.decode(message);
     if (request?.$case !== 'createRequest') return;

@@ -55,9 +55,9 @@ export class VirtualServer {
 
   /** Renews a lease, and returns its TTL in seconds, or 0 if there is no such lease. */
   keepAlive(id: bigint): number {
-    const found = this.query({ type: 'leaseGet', id });
-    if (found.type === 'error' || found.response.type !== 'leaseGet') return 0;
-    return this.#lessor.renew(this.#nowUs(), id) ? found.response.lease.ttlSeconds : 0;
+    const result = this.query({ type: 'leaseGet', id });
+    if (result.type === 'error' || result.response.type !== 'leaseGet') return 0;
+    return this.#lessor.renew(this.#nowUs(), id) ? result.response.lease.ttlSeconds : 0;
   }
 
   /** Simulates an election, which resets all leases to their full TTL. */
@@ -222,9 +222,9 @@ export class VirtualProcess implements EmbeddedMember {
         await this.#simulateLatency();
         while (this.#cut !== null && !isAborted(signal)) await Promise.race([this.#cut.promise, aborted.promise]);
         while (this.#pause !== null) await this.#pause;
-        for (const [at, event] of news.events.entries()) {
+        for (const [index, event] of news.events.entries()) {
           if (isAborted(signal)) return;
-          yield { ...event, isLast: news.events[at + 1]?.revision !== event.revision };
+          yield { ...event, isLast: news.events[index + 1]?.revision !== event.revision };
         }
         if (!news.more) await change.wait();
       }
@@ -279,8 +279,8 @@ export class VirtualProcess implements EmbeddedMember {
   }
 }
 
-function injectedError(code: string, outcome: 'notApplied' | 'unknown', more: object = {}): Error {
-  return Object.assign(new Error(`${code}, as the test asked`), { code, outcome, ...more });
+function injectedError(code: string, outcome: 'notApplied' | 'unknown', extraFields: object = {}): Error {
+  return Object.assign(new Error(`${code}, as the test asked`), { code, outcome, ...extraFields });
 }
 
 function isAborted(signal: AbortSignal | undefined): boolean {

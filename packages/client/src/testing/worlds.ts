@@ -36,15 +36,15 @@ export async function virtualWorld(): Promise<World> {
 /** A test environment with a real server, reached over the network through a proxy. */
 export async function remoteWorld(start: () => Promise<ProxiedServer>): Promise<World> {
   const server = await start();
-  const connected = (clock: Clock) => openCalls([server.proxy.address], { timeout: '60s' }, clock);
-  const outside = await connected(systemClock);
+  const connectWithClock = (clock: Clock) => openCalls([server.proxy.address], { timeout: '60s' }, clock);
+  const adminStore = await connectWithClock(systemClock);
   return {
     clock: systemClock,
-    open: async (clock, wrap) => withRecipes(wrap(await connected(clock)), clock),
+    open: async (clock, wrap) => withRecipes(wrap(await connectWithClock(clock)), clock),
     revoke: async (id) => void (await server.revoke(id)),
-    compact: async () => void (await server.compact((await outside.get('any')).revision)),
+    compact: async () => void (await server.compact((await adminStore.get('any')).revision)),
     close: async () => {
-      await outside.close();
+      await adminStore.close();
       await server.close();
     },
   };

@@ -73,10 +73,10 @@ export async function readHistory(
       .call('read', 'range', request, { signal, timeout: TIMEOUT_MS })
       .catch(ignoreCompacted);
     if (response === null) return { ...history, before: null, isCompacted: true };
-    const [found] = response.kvs;
-    if (found === undefined) return { ...history, before: null, isCompacted: false };
-    values.push(toLiveValue(found));
-    revision = found.version === 1n ? 0 : Number(found.modRevision) - 1;
+    const [keyValue] = response.kvs;
+    if (keyValue === undefined) return { ...history, before: null, isCompacted: false };
+    values.push(toLiveValue(keyValue));
+    revision = keyValue.version === 1n ? 0 : Number(keyValue.modRevision) - 1;
   }
   return { ...history, before: revision === 0 ? null : revision + 1, isCompacted: false };
 }
@@ -108,7 +108,7 @@ function decodeText(bytes: Uint8Array, isTruncated = false): { readonly text: st
 export async function listLeases(client: EtcdClient, signal: AbortSignal): Promise<LiveLeases> {
   const limits = { signal, timeout: TIMEOUT_MS };
   const { leases } = await client.call('read', 'leaseLeases', {}, limits);
-  const shown = leases.slice(0, MAX_LEASES).map(async ({ ID }) => {
+  const leaseDetails = leases.slice(0, MAX_LEASES).map(async ({ ID }) => {
     const { TTL, grantedTTL, keys } = await client.call('read', 'leaseTimeToLive', { ID, keys: true }, limits);
     return {
       id: formatLeaseId(ID),
@@ -118,7 +118,7 @@ export async function listLeases(client: EtcdClient, signal: AbortSignal): Promi
       moreKeys: Math.max(0, keys.length - MAX_LEASE_KEYS),
     };
   });
-  const all = await Promise.all(shown);
+  const all = await Promise.all(leaseDetails);
   // A lease may have expired since it was listed.
   return { leases: all.filter((lease) => lease.remainingSeconds >= 0), more: Math.max(0, leases.length - MAX_LEASES) };
 }

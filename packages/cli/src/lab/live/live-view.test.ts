@@ -33,10 +33,10 @@ afterAll(async () => {
 
 const get = (path: string, headers: Record<string, string> = PAGE_HEADERS): Promise<Response> =>
   fetch(page.url + path, { headers });
-const id = (text: string): string => Buffer.from(text).toString('base64url');
+const toBase64Url = (text: string): string => Buffer.from(text).toString('base64url');
 const login = (...credentials: readonly [string, string]) => ({
   ...PAGE_HEADERS,
-  authorization: `Polder ${id(JSON.stringify(credentials))}`,
+  authorization: `Polder ${toBase64Url(JSON.stringify(credentials))}`,
 });
 
 /** Returns the first streamed state that matches. */
@@ -64,7 +64,7 @@ test('reports the leader, the latency, and the allowed actions', async () => {
 
 describe('keys', () => {
   const keys = async (prefix: string, from: string | null = null): Promise<LiveKeys> =>
-    (await get(`live/keys?prefix=${id(prefix)}${from === null ? '' : `&from=${from}`}`)).json() as Promise<LiveKeys>;
+    (await get(`live/keys?prefix=${toBase64Url(prefix)}${from === null ? '' : `&from=${from}`}`)).json() as Promise<LiveKeys>;
 
   test('are listed in pages, with one row for all keys under a prefix', async () => {
     await Promise.all(Array.from({ length: 50 }, (_, i) => member.put(`shop/${i + 10}`, '')));
@@ -84,7 +84,7 @@ describe('keys', () => {
   test('have a history of values, back to the last compaction', async () => {
     for (let i = 1; i <= 12; i++) await member.put('counter', String(i));
     const read = async (before = ''): Promise<LiveHistory> =>
-      (await get(`live/key?key=${id('counter')}${before}`)).json() as Promise<LiveHistory>;
+      (await get(`live/key?key=${toBase64Url('counter')}${before}`)).json() as Promise<LiveHistory>;
     const newest = await read();
     expect(newest.values.map(({ text }) => text)).toEqual(['12', '11', '10', '9', '8', '7', '6', '5']);
     const older = await read(`&before=${newest.before}`);
@@ -100,7 +100,7 @@ describe('keys', () => {
     await member.put('bytes', Uint8Array.of(0xff, 0));
     await member.put('long', 'é'.repeat(10_000));
     const [bytes, long] = await Promise.all(
-      ['bytes', 'long'].map(async (key) => (await get(`live/key?key=${id(key)}`)).json() as Promise<LiveHistory>),
+      ['bytes', 'long'].map(async (key) => (await get(`live/key?key=${toBase64Url(key)}`)).json() as Promise<LiveHistory>),
     );
     expect(bytes?.values).toMatchObject([{ text: 'ff00', isText: false, sizeBytes: 2 }]);
     expect(long?.values).toMatchObject([{ text: 'é'.repeat(4_096), isText: true, sizeBytes: 20_000 }]);
@@ -180,15 +180,15 @@ test('with authentication on, shows each visitor only what that user may read', 
   await call('enable', {});
   // A stream that was opened without a login ends.
   await before;
-  for (const path of ['live/state', 'live/keys', 'live/leases', `live/key?key=${id('shop/z')}`]) {
+  for (const path of ['live/state', 'live/keys', 'live/leases', `live/key?key=${toBase64Url('shop/z')}`]) {
     expect((await get(path)).status, path).toBe(401);
     expect((await get(path, login('ann', 'wrong'))).status, path).toBe(401);
   }
   const ann = login('ann', 'ann:pass');
   expect((await waitForState(() => true, ann)).members).toHaveLength(1);
-  expect((await get(`live/keys?prefix=${id('shop/')}`, ann)).status).toBe(200);
+  expect((await get(`live/keys?prefix=${toBase64Url('shop/')}`, ann)).status).toBe(200);
   expect((await get('live/keys', ann)).status).toBe(403);
-  expect((await get(`live/key?key=${id('counter')}`, ann)).status).toBe(403);
+  expect((await get(`live/key?key=${toBase64Url('counter')}`, ann)).status).toBe(403);
   const body = JSON.stringify({ type: 'cut', links: [] });
   const act = async (headers: Record<string, string>) =>
     (await fetch(`${page.url}live/act`, { method: 'POST', body, headers })).status;

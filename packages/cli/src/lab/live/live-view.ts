@@ -43,14 +43,14 @@ export class LiveView {
    * they cannot stop members.
    */
   readonly secret = randomBytes(24).toString('base64url');
-  readonly #find: () => LocatedCluster;
+  readonly #locateCluster: () => LocatedCluster;
   readonly #watch: ClusterWatch;
   readonly #streams = new Set<ServerResponse>();
   #queriesInFlight = 0;
 
-  constructor(find: () => LocatedCluster) {
-    this.#find = find;
-    this.#watch = new ClusterWatch(find);
+  constructor(locateCluster: () => LocatedCluster) {
+    this.#locateCluster = locateCluster;
+    this.#watch = new ClusterWatch(locateCluster);
   }
 
   /** `headers` are added to every response. */
@@ -70,7 +70,7 @@ export class LiveView {
         throw new LiveError(403, 'Open this page by the address that the command printed.');
       const method = url.pathname === '/live/act' ? 'POST' : 'GET';
       if (request.method !== method) throw new LiveError(405, `Use ${method}.`);
-      const located = this.#find();
+      const located = this.#locateCluster();
       const visitor = new Visitor(located, request);
       if (url.pathname === '/live/state') return await this.#stream(visitor, response, headers);
       if (url.pathname === '/live/act') {
@@ -88,8 +88,8 @@ export class LiveView {
   }
 
   #isValidSecret(secret: string | string[] | undefined): boolean {
-    const [given, expected] = [Buffer.from(String(secret)), Buffer.from(this.secret)];
-    return given.length === expected.length && timingSafeEqual(given, expected);
+    const [actual, expected] = [Buffer.from(String(secret)), Buffer.from(this.secret)];
+    return actual.length === expected.length && timingSafeEqual(actual, expected);
   }
 
   close(): void {

@@ -24,15 +24,15 @@ const BUCKET =
   /^(?:polder_request_seconds_bucket\{kind="(proposal|read)"|etcd_network_peer_round_trip_time_seconds_bucket\{To="(\w+)"),le="([^"]+)"\} (\S+)$/gm;
 
 export function parseCounters(metrics: string, atMs: number): Counters {
-  const found = { proposal: new Map<number, number>(), read: new Map<number, number>() };
+  const histograms = { proposal: new Map<number, number>(), read: new Map<number, number>() };
   const roundTrips = new Map<string, Map<number, number>>();
   for (const [, kind, to = '', bound = '', count] of metrics.matchAll(BUCKET)) {
-    const histogram = kind === undefined ? (roundTrips.get(to) ?? new Map()) : found[kind as keyof typeof found];
+    const histogram = kind === undefined ? (roundTrips.get(to) ?? new Map()) : histograms[kind as keyof typeof histograms];
     histogram.set(bound === '+Inf' ? Number.POSITIVE_INFINITY : Number(bound), Number(count));
     if (kind === undefined) roundTrips.set(to, histogram);
   }
   const id = /^etcd_server_id\{server_id="(\w+)"\}/m.exec(metrics)?.[1] ?? '';
-  return { atMs, writes: found.proposal, reads: found.read, id, roundTrips };
+  return { atMs, writes: histograms.proposal, reads: histograms.read, id, roundTrips };
 }
 
 /** Returns the increase since `before`. The counters of a restarted member are reset to 0. */
@@ -70,7 +70,7 @@ export function quantileMs(histogram: Histogram, quantile: number): number | nul
 
 /** Computes rates from successive counter readings, and keeps an hour of latency samples. */
 export class Load {
-  #before: ReadonlyMap<string, Counters> = new Map();
+  #previousCounters: ReadonlyMap<string, Counters> = new Map();
   #latencySamples: LatencySample[] = [];
   #roundTrips: ReadonlyMap<string, number> = new Map();
   #load: LiveLoad | null = null;
@@ -90,17 +90,17 @@ export class Load {
 
   /** Called when polling resumes, because the increase during the gap cannot be attributed to any interval. */
   forget(): void {
-    this.#before = new Map();
+    this.#previousCounters = new Map();
     this.#load = null;
   }
 
   /** `counters` has the readings of the members that responded, by URL. */
   record(counters: ReadonlyMap<string, Counters>, atMs: number): void {
     const pairs = [...counters].flatMap(([url, now]) => {
-      const before = this.#before.get(url);
+      const before = this.#previousCounters.get(url);
       return before === undefined ? [] : [{ url, before, now }];
     });
-    this.#before = counters;
+    this.#previousCounters = counters;
     const byId = new Map([...counters].map(([url, { id }]) => [id, url]));
     // Members measure round trips only every few seconds, so the last result is kept.
     this.#roundTrips = new Map([

@@ -10,14 +10,14 @@ export interface Observation {
   readonly majority: number;
 }
 
-/** `statuses` is in the order of `members`, with null for no response. `last` has each member's last status, by URL. */
+/** `statuses` is in the order of `members`, with null for no response. `lastStatuses` is keyed by URL. */
 export function observe(
   { local, members }: LocatedCluster,
   statuses: readonly (MemberStatus | null)[],
-  last: ReadonlyMap<string, MemberStatus>,
+  lastStatuses: ReadonlyMap<string, MemberStatus>,
   roundTripMs: (leader: string, member: string) => number | null,
 ): Observation {
-  const names = members.map(({ name, url }) => last.get(url)?.name ?? name);
+  const names = members.map(({ name, url }) => lastStatuses.get(url)?.name ?? name);
   const indexOf = (name: string | number | null): number => names.indexOf(String(name)) + 1;
   const responses = statuses.filter((status) => status !== null);
   const newest = responses.filter(isMember).sort((a, b) => b.configuration.index - a.configuration.index)[0];
@@ -29,7 +29,7 @@ export function observe(
     cuts: findCuts(statuses, indexOf),
     members: members.map(({ url, pid }, i) => {
       const status = statuses[i] ?? null;
-      const known = last.get(url);
+      const lastStatus = lastStatuses.get(url);
       const isVoter = voters.length === 0 || voters.includes(names[i] as string);
       return {
         name: names[i] as string,
@@ -37,12 +37,12 @@ export function observe(
         role: status === null ? null : toLiveRole(status, isVoter),
         isRunning: status !== null || (local === null ? null : pid !== null),
         isVoter,
-        term: known?.term ?? 0,
+        term: lastStatus?.term ?? 0,
         leader: indexOf(status?.leader ?? null),
-        commit: known?.commit ?? 0,
-        applied: known?.applied ?? 0,
-        lastIndex: known?.lastIndex ?? 0,
-        keys: known?.keys ?? 0,
+        commit: lastStatus?.commit ?? 0,
+        applied: lastStatus?.applied ?? 0,
+        lastIndex: lastStatus?.lastIndex ?? 0,
+        keys: lastStatus?.keys ?? 0,
         reaches: status === null ? [] : [i + 1, ...status.peersReachable.map(indexOf).filter((index) => index > 0)],
         whyNoSpace: status?.whyNoSpace ?? null,
         roundTripMs: roundTripMs(leaderUrl, url),

@@ -24,7 +24,7 @@ export interface Watcher {
 }
 
 export class ClusterWatch {
-  readonly #find: () => LocatedCluster;
+  readonly #locateCluster: () => LocatedCluster;
   readonly #watchers = new Set<Watcher>();
   readonly #lastStatuses = new Map<string, MemberStatus>();
   readonly #leadership = new Leadership();
@@ -35,9 +35,9 @@ export class ClusterWatch {
   /** Whether the members allow faults. Used only for clusters without a cluster.json. */
   #isBreakable = false;
 
-  /** `find` is called for each round, because members can join and leave. */
-  constructor(find: () => LocatedCluster) {
-    this.#find = find;
+  /** `locateCluster` is called for each round, because members can join and leave. */
+  constructor(locateCluster: () => LocatedCluster) {
+    this.#locateCluster = locateCluster;
   }
 
   /** Returns a function that unsubscribes the watcher. Polling stops when no watcher is left. */
@@ -108,7 +108,7 @@ export class ClusterWatch {
    */
   #locate(): { readonly located: LocatedCluster; readonly isRunning: boolean } {
     try {
-      this.#located = this.#find();
+      this.#located = this.#locateCluster();
       return { located: this.#located, isRunning: true };
     } catch (error) {
       if (this.#located === null) throw error;

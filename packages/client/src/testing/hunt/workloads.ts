@@ -18,7 +18,7 @@ class ExclusionChecker {
   readonly #world: World;
   readonly #name: string;
   readonly #held = new Set<Held>();
-  #last = 0;
+  #lastToken = 0;
 
   constructor(world: World, name: string) {
     this.#world = world;
@@ -26,10 +26,10 @@ class ExclusionChecker {
     world.onChange((change) => {
       if (change.key !== `written/${name}` || change.type === 'delete') return;
       const token = Number(change.entry.text);
-      if (token < this.#last) {
-        world.violate('Fencing', `${name}: holder ${token} wrote after holder ${this.#last}, who came later`);
+      if (token < this.#lastToken) {
+        world.violate('Fencing', `${name}: holder ${token} wrote after holder ${this.#lastToken}, who came later`);
       }
-      this.#last = token;
+      this.#lastToken = token;
     });
   }
 
@@ -97,13 +97,13 @@ export const registry: Workload = async (world) => {
     else storedServices.delete(change.key);
   });
   const seen: ReadonlyMap<string, Entry>[] = world.clients.map(() => new Map());
-  const following = world.clients.map(async ({ store }, at) => {
+  const following = world.clients.map(async ({ store }, clientIndex) => {
     for await (const services of store.follow({ prefix: 'services/api/' }, { signal: stop.signal }))
-      seen[at] = services;
+      seen[clientIndex] = services;
   });
-  const registering = world.clients.map(async ({ store, clock }, at) => {
+  const registering = world.clients.map(async ({ store, clock }, clientIndex) => {
     for (let round = 0; ; round++) {
-      const found = await store.register('api', `${at}-${round % 3}`, round).catch(ignore);
+      const found = await store.register('api', `${clientIndex}-${round % 3}`, round).catch(ignore);
       if (found === undefined) continue;
       if (world.haveFaultsEnded) return found;
       await clock.sleep(world.randomBelow(8_000));
@@ -116,9 +116,9 @@ export const registry: Workload = async (world) => {
   await settle(world);
   const expected = formatEntries(storedServices);
   if (storedServices.size !== world.clients.length) world.violate('Registration', `registered are only ${expected}`);
-  for (const [at, services] of seen.entries()) {
-    const shown = formatEntries(new Map([...services].map(([name, { text }]) => [name, text])));
-    if (shown !== expected) world.violate('Registry', `process ${at} sees ${shown} instead of ${expected}`);
+  for (const [clientIndex, services] of seen.entries()) {
+    const actual = formatEntries(new Map([...services].map(([name, { text }]) => [name, text])));
+    if (actual !== expected) world.violate('Registry', `process ${clientIndex} sees ${actual} instead of ${expected}`);
   }
   stop.abort();
   await Promise.all([...following, ...registered.map((each) => each.close())]);
@@ -131,22 +131,22 @@ function formatEntries(entries: ReadonlyMap<string, string>): string {
 
 /** Counts the outcomes that callers saw, and compares them with the store. */
 class OutcomeCounter {
-  #done = 0;
-  #open = 0;
+  #appliedCount = 0;
+  #unknownCount = 0;
 
   async count(call: Promise<unknown>): Promise<void> {
     try {
       await call;
-      this.#done++;
+      this.#appliedCount++;
     } catch (error) {
       if (!(error instanceof ClientError)) throw error;
-      if (error.outcome === 'unknown') this.#open++;
+      if (error.outcome === 'unknown') this.#unknownCount++;
     }
   }
 
   check(world: World, name: string, found: number): void {
-    if (found >= this.#done && found <= this.#done + this.#open) return;
-    const reported = `${this.#done} were applied and ${this.#open} may have been`;
+    if (found >= this.#appliedCount && found <= this.#appliedCount + this.#unknownCount) return;
+    const reported = `${this.#appliedCount} were applied and ${this.#unknownCount} may have been`;
     world.violate('Once', `${name}: ${found} changes happened, but callers heard that ${reported}`);
   }
 }
@@ -162,18 +162,18 @@ export const value: Workload = async (world) => {
   };
   const values = await Promise.all(world.clients.map(open));
   await Promise.all(
-    values.map(async (each, at) => {
+    values.map(async (each, clientIndex) => {
       while (!world.haveFaultsEnded) {
         await applied.count(each.update((now) => now + 1));
-        await world.clients[at]?.clock.sleep(world.randomBelow(4_000));
+        await world.clients[clientIndex]?.clock.sleep(world.randomBelow(4_000));
       }
     }),
   );
   await settle(world);
   const count = await readNumber(world, 'config');
   applied.check(world, 'config', count);
-  for (const [at, each] of values.entries()) {
-    if (each.value !== count) world.violate('Newest value', `process ${at} shows ${each.value} instead of ${count}`);
+  for (const [clientIndex, each] of values.entries()) {
+    if (each.value !== count) world.violate('Newest value', `process ${clientIndex} shows ${each.value} instead of ${count}`);
     await each.close();
   }
 };
@@ -229,26 +229,26 @@ export const watch: Workload = async (world) => {
   const from = world.revision + 1;
   const logs = world.clients.map((client) => followLog(world, client, from));
   await Promise.all(
-    world.clients.map(async ({ store, clock }, at) => {
+    world.clients.map(async ({ store, clock }, clientIndex) => {
       for (let round = 0; !world.haveFaultsEnded; round++) {
         const keys = ['log/a', 'log/b', 'log/c'];
         await store
-          .txn([], round % 3 === 2 ? [del({ prefix: 'log/' })] : keys.map((key) => put(key, `${at}/${round}`)))
+          .txn([], round % 3 === 2 ? [del({ prefix: 'log/' })] : keys.map((key) => put(key, `${clientIndex}/${round}`)))
           .catch(ignore);
         await clock.sleep(world.randomBelow(4_000));
       }
     }),
   );
   await settle(world);
-  for (const [at, log] of logs.entries()) {
+  for (const [clientIndex, log] of logs.entries()) {
     const { seen, gaps } = log();
     const isKnown = (text: string): boolean =>
       !gaps.some(([first, end]) => parseRevision(text) >= first && parseRevision(text) < end);
     const [expected, found] = [history.filter(isKnown), seen.filter(isKnown)];
     const first = expected.findIndex((text, index) => text !== found[index]);
     if (first < 0 && expected.length === found.length) continue;
-    const [wanted, got] = [expected[first] ?? 'nothing more', found[first] ?? found[expected.length] ?? 'nothing'];
-    world.violate('Each change once', `the watch of process ${at} saw ${got} instead of ${wanted}`);
+    const [expectedChange, actualChange] = [expected[first] ?? 'nothing more', found[first] ?? found[expected.length] ?? 'nothing'];
+    world.violate('Each change once', `the watch of process ${clientIndex} saw ${actualChange} instead of ${expectedChange}`);
   }
 };
 

@@ -26,10 +26,10 @@ export interface BugInjection {
 }
 
 /** Builds a full store from a process's basic calls, with the bug injected. */
-export function storeWithBug(given: BasicStore, process: VirtualProcess, injection: BugInjection): Store {
+export function storeWithBug(baseStore: BasicStore, process: VirtualProcess, injection: BugInjection): Store {
   const { clock } = process;
-  const changed = injection.basic?.(given, process);
-  const basic = changed === undefined ? given : { ...withRecipes(given, clock), ...changed };
+  const overrides = injection.basic?.(baseStore, process);
+  const basic = overrides === undefined ? baseStore : { ...withRecipes(baseStore, clock), ...overrides };
   const store = withRecipes(basic, clock);
   return { ...store, ...injection.store?.(store, basic, clock) };
 }
@@ -59,14 +59,14 @@ export class World {
     this.#server = new VirtualServer(this.clock);
     const processes = Array.from({ length: PROCESSES }, () => this.#server.connect());
     const connections = processes.map((process) => new VirtualConnection(process));
-    this.clients = processes.map((process, at) => ({
+    this.clients = processes.map((process, index) => ({
       clock: process.clock,
-      store: storeWithBug((connections[at] as VirtualConnection).store(), process, injection),
+      store: storeWithBug((connections[index] as VirtualConnection).store(), process, injection),
     }));
-    for (const [at, process] of processes.entries()) {
+    for (const [index, process] of processes.entries()) {
       process.maxLatencyMs = LATENCY_MS;
-      process.faultOf = () => this.#fault();
-      void this.#injectClientFaults(process, connections[at] as VirtualConnection);
+      process.faultOf = () => this.#chooseFault();
+      void this.#injectClientFaults(process, connections[index] as VirtualConnection);
     }
     void this.#injectServerFaults(connections);
     void this.#observe();
@@ -107,7 +107,7 @@ export class World {
 
   // ── faults ──────────────────────────────────────────────────────────────────────────────────────────────────
 
-  #fault(): Fault {
+  #chooseFault(): Fault {
     if (this.#haveFaultsEnded) return 'none';
     if (this.clock.monotonicMs() < this.#electedMs) return 'refused';
     return this.clock.random() < 0.08 ? (FAULTS[Math.floor(this.clock.random() * FAULTS.length)] as Fault) : 'none';
@@ -159,9 +159,9 @@ export class World {
 
   /** Revokes the lease of a random key. */
   #revoke(): void {
-    const found = this.#server.query({ type: 'range', key: new Uint8Array([0]), rangeEnd: new Uint8Array([0]) });
-    if (found.type === 'error' || found.response.type !== 'range') return;
-    const leased = found.response.kvs.filter(({ lease }) => lease !== 0n);
+    const result = this.#server.query({ type: 'range', key: new Uint8Array([0]), rangeEnd: new Uint8Array([0]) });
+    if (result.type === 'error' || result.response.type !== 'range') return;
+    const leased = result.response.kvs.filter(({ lease }) => lease !== 0n);
     const chosen = leased[Math.floor(this.randomBelow(leased.length))];
     if (chosen === undefined) return;
     for (const { lease, createRevision } of leased) if (lease === chosen.lease) this.revoked.add(createRevision);

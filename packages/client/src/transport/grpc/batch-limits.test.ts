@@ -28,7 +28,7 @@ describe('a batch stays within what a server accepts by default', () => {
     [128, [128]],
     [129, [128, 1]],
   ])('%i puts are sent as %j', async (count, sizes) => {
-    expect(await measureBatchSizes(Array.from({ length: count }, (_, at) => [`${at}`, 1]))).toEqual(sizes);
+    expect(await measureBatchSizes(Array.from({ length: count }, (_, index) => [`${index}`, 1]))).toEqual(sizes);
   });
 
   test.each([

@@ -15,7 +15,7 @@ const MAX_OPERATIONS = 128;
 const MAX_BYTES = 1_000_000;
 const NONE = new Uint8Array(0);
 
-/** Errors with which a single request makes the server reject its whole batch. */
+/** Errors that one request can cause, but that fail the whole batch. */
 const SINGLE_CALL_ERRORS: readonly ErrorCode[] = [
   'PermissionDenied',
   'LeaseLost',
@@ -95,9 +95,9 @@ export class Batcher {
 
   async #send(batch: Batch): Promise<void> {
     // Writes to the same key keep their order.
-    const before = [...this.#pending].filter((earlier) => earlier.overlaps(batch));
+    const earlierBatches = [...this.#pending].filter((earlier) => earlier.overlaps(batch));
     this.#pending.add(batch);
-    await Promise.all(before.map(({ done }) => done));
+    await Promise.all(earlierBatches.map(({ done }) => done));
     const calls = batch.calls.filter(({ isSettled }) => !isSettled);
     try {
       if (calls.length > 0) await this.#execute(calls);
@@ -118,8 +118,8 @@ export class Batcher {
     const type = ordered.some(isWrite) ? 'write' : 'read';
     const txnResponse = decodeTxnResponse(await this.#calls.call(type, '/etcdserverpb.KV/Txn', message, { timeout }));
     const revision = revisionOf(txnResponse);
-    for (const [at, { resolve }] of ordered.entries())
-      resolve({ response: txnResponse.responses[at]?.response, revision });
+    for (const [index, { resolve }] of ordered.entries())
+      resolve({ response: txnResponse.responses[index]?.response, revision });
   }
 
   /** Retries requests individually if the error may concern only some of them. */
@@ -153,7 +153,7 @@ class Batch {
     if (this.calls.length === 0) return true;
     // A transaction may write each key only once.
     if (this.calls.length >= MAX_OPERATIONS || this.#bytes + payloadBytes(call) > MAX_BYTES) return false;
-    return !isWrite(call) || !this.#writesIn(keyRange(call));
+    return !isWrite(call) || !this.#hasWriteIn(keyRange(call));
   }
 
   add(call: QueuedCall): void {
@@ -166,12 +166,12 @@ class Batch {
   }
 
   overlaps({ calls }: Batch): boolean {
-    return calls.some((call) => isWrite(call) && this.#writesIn(keyRange(call)));
+    return calls.some((call) => isWrite(call) && this.#hasWriteIn(keyRange(call)));
   }
 
   /** Whether a call of this batch writes in `range`. */
-  #writesIn(range: KeyRange): boolean {
-    if (this.#ranges.some((mine) => rangeContains(mine, range.key) || rangeContains(range, mine.key))) return true;
+  #hasWriteIn(range: KeyRange): boolean {
+    if (this.#ranges.some((batchRange) => rangeContains(batchRange, range.key) || rangeContains(range, batchRange.key))) return true;
     if (range.rangeEnd.length === 0) return this.#keys.has(toLatin1(range.key));
     return [...this.#keys].some((key) => rangeContains(range, Buffer.from(key, 'latin1')));
   }

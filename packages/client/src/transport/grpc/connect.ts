@@ -46,7 +46,7 @@ export async function openCalls(
     throw error;
   }
   const cluster: Pick<RemoteStore, 'members' | 'status'> = {
-    members: (given) => listMembers(transport.calls, given),
+    members: (requestOptions) => listMembers(transport.calls, requestOptions),
     status: () => memberStatuses(members),
   };
   return Object.assign(new TransportStore(transport, prefix), cluster);

@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
 import { Endpoints } from './endpoints.ts';
 
-function describeTls(given: readonly string[], hasTls: boolean, learned: readonly string[] = []): string[] {
-  const endpoints = new Endpoints(given, hasTls, () => 0);
-  endpoints.learn(learned, 1n);
+function describeTls(configured: readonly string[], hasTls: boolean, discovered: readonly string[] = []): string[] {
+  const endpoints = new Endpoints(configured, hasTls, () => 0);
+  endpoints.learn(discovered, 1n);
   return endpoints.all.map(({ address, isSecure }) => `${address} ${isSecure ? 'with' : 'without'} TLS`);
 }
 

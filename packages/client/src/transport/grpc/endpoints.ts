@@ -19,43 +19,43 @@ const ADDRESS_PATTERN = /^(?:(https?):\/\/)?(\[[0-9a-fA-F:.]+\]|[^[\]:/?#@\s]+):
 export class Endpoints {
   /** Whether addresses without a scheme have TLS. */
   readonly #isSecure: boolean;
-  readonly #given: readonly Endpoint[];
-  #learned: readonly Endpoint[] = [];
+  readonly #configured: readonly Endpoint[];
+  #discovered: readonly Endpoint[] = [];
   /** For each address, the sequence number of its last failure. */
   readonly #failures = new Map<string, number>();
   #failureCount = 0;
 
   /** Throws `Misused` if an address is malformed. */
-  constructor(given: readonly string[], hasTls: boolean, random: () => number) {
-    if (!Array.isArray(given) || given.length === 0) {
+  constructor(addresses: readonly string[], hasTls: boolean, random: () => number) {
+    if (!Array.isArray(addresses) || addresses.length === 0) {
       throw misused('There is no address to connect to. Pass an array such as ["10.0.0.1:2379"].');
     }
-    this.#isSecure = hasTls || given.some((address) => String(address).startsWith('https:'));
-    const parsed = given.map((address) => parse(address, null, this.#isSecure));
+    this.#isSecure = hasTls || addresses.some((address) => String(address).startsWith('https:'));
+    const parsed = addresses.map((address) => parse(address, null, this.#isSecure));
     // Clients with the same list should not all connect to the same member.
     const start = Math.floor(random() * parsed.length);
-    this.#given = [...parsed.slice(start), ...parsed.slice(0, start)];
+    this.#configured = [...parsed.slice(start), ...parsed.slice(0, start)];
   }
 
   /** All endpoints, in no particular order. */
   get all(): readonly Endpoint[] {
-    return [...this.#given, ...this.#learned];
+    return [...this.#configured, ...this.#discovered];
   }
 
   /** Replaces the discovered endpoints with `urls`, the client URLs in the cluster's current member list. */
   learn(urls: readonly string[], clusterId: bigint): void {
     // Without the cluster's id, the client could not verify who responds at a discovered address.
     if (clusterId === 0n) return;
-    const known = new Set(this.#given.map(({ address }) => address));
-    const learned: Endpoint[] = [];
+    const knownAddresses = new Set(this.#configured.map(({ address }) => address));
+    const discovered: Endpoint[] = [];
     for (const url of urls) {
       // Members may have addresses that this client cannot use, such as unix sockets.
       if (!ADDRESS_PATTERN.test(url)) continue;
       const endpoint = parse(url, clusterId, this.#isSecure);
-      if (!known.has(endpoint.address)) learned.push(endpoint);
-      known.add(endpoint.address);
+      if (!knownAddresses.has(endpoint.address)) discovered.push(endpoint);
+      knownAddresses.add(endpoint.address);
     }
-    if (learned.length > 0) this.#learned = learned;
+    if (discovered.length > 0) this.#discovered = discovered;
   }
 
   /**
@@ -63,8 +63,8 @@ export class Endpoints {
    * from here. Within each group, the least recently failed comes first.
    */
   inOrder(): Endpoint[] {
-    const failed = ({ address }: Endpoint): number => this.#failures.get(address) ?? 0;
-    return [this.#given, this.#learned].flatMap((group) => group.toSorted((a, b) => failed(a) - failed(b)));
+    const lastFailureNumber = ({ address }: Endpoint): number => this.#failures.get(address) ?? 0;
+    return [this.#configured, this.#discovered].flatMap((group) => group.toSorted((a, b) => lastFailureNumber(a) - lastFailureNumber(b)));
   }
 
   onFailed({ address }: Endpoint): void {
@@ -78,8 +78,8 @@ export class Endpoints {
 
 /** Throws `Misused` for a mix of schemes, so that one wrong address cannot silently disable TLS. */
 export function checkSchemes({ all }: Endpoints, hasTls: boolean): void {
-  const secure = all.filter(({ isSecure }) => isSecure).length;
-  if (secure === all.length || (secure === 0 && !hasTls)) return;
+  const secureCount = all.filter(({ isSecure }) => isSecure).length;
+  if (secureCount === all.length || (secureCount === 0 && !hasTls)) return;
   throw misused('Some addresses have TLS and others do not. Use https:// for all of them, or for none.');
 }
 

@@ -166,8 +166,8 @@ export class Failover {
         this.#adopt(found);
         break;
       }
-      const final = this.#permanentFailure();
-      if (final !== null) for (const { reject } of this.#waiters) reject(final);
+      const permanentError = this.#permanentFailure();
+      if (permanentError !== null) for (const { reject } of this.#waiters) reject(permanentError);
       await backoff.wait(this.#closed.signal, true);
     }
     this.#isReconnecting = false;
@@ -230,11 +230,11 @@ export class Failover {
 
   async #open(endpoint: Endpoint): Promise<MemberConnection> {
     const { tls, user, needsLeader } = this.#options;
-    const given = (typeof tls === 'function' ? await tls() : tls) ?? {};
+    const certificates = (typeof tls === 'function' ? await tls() : tls) ?? {};
     const onUnhealthy = (connection: MemberConnection, reason: string): void => this.failOver(connection, reason);
     return MemberConnection.open({
       endpoint,
-      tls: endpoint.isSecure ? given : undefined,
+      tls: endpoint.isSecure ? certificates : undefined,
       user,
       needsLeader,
       onUnhealthy,

@@ -223,7 +223,7 @@ export class MemberConnection {
   }
 
   async #probe(): Promise<string | null> {
-    const before = this.#grpc.bytesReceived;
+    const bytesBeforeProbe = this.#grpc.bytesReceived;
     try {
       await this.refresh(PROBE_AFTER_MS);
       return null;
@@ -232,7 +232,7 @@ export class MemberConnection {
       // If the event loop was blocked, first read the data that has arrived meanwhile.
       await new Promise((resolve) => setImmediate(resolve));
       // A large response to another request may have delayed the probe.
-      if (error.code === GrpcCode.deadlineExceeded && this.#grpc.bytesReceived > before) return null;
+      if (error.code === GrpcCode.deadlineExceeded && this.#grpc.bytesReceived > bytesBeforeProbe) return null;
       const isSilent = error.code === GrpcCode.deadlineExceeded;
       const reason = isSilent ? 'the member is unresponsive' : error.message;
       this.#options.onUnhealthy(this, reason);

@@ -31,7 +31,7 @@ async function waitForWatch(count: number): Promise<OpenWatch> {
   return server.watches[count - 1] as OpenWatch;
 }
 
-function putAt(revision: number) {
+function createPutEvent(revision: number) {
   const key = Buffer.from('a');
   const kv = { key, value: key, createRevision: 2n, modRevision: BigInt(revision), version: 1n, lease: 0n };
   return { type: EventType.PUT, kv, prevKv: undefined };
@@ -53,7 +53,7 @@ it('an idle watch resumes from the last progress notification, so an earlier com
   const second = await waitForWatch(2);
   // The watch starts one revision early, to detect a compaction at exactly the next revision.
   expect(second.startRevision).toBe(500n);
-  second.send({ events: [putAt(501)] });
+  second.send({ events: [createPutEvent(501)] });
   expect(await change).toBe(501);
 });
 
@@ -62,11 +62,11 @@ it('drops changes that were already reported, in case the new member is behind',
   const change = next(changes);
   const first = await waitForWatch(1);
   server.revision = 12;
-  first.send({ events: [putAt(11), putAt(12)] });
+  first.send({ events: [createPutEvent(11), createPutEvent(12)] });
   expect([await change, await next(changes)]).toEqual([11, 12]);
   const third = next(changes);
   first.fail(noLeaderError());
-  (await waitForWatch(2)).send({ events: [putAt(11), putAt(12), putAt(13)] });
+  (await waitForWatch(2)).send({ events: [createPutEvent(11), createPutEvent(12), createPutEvent(13)] });
   expect(await third).toBe(13);
 });
 
@@ -78,7 +78,7 @@ it('a progress notification from a lagging member does not rewind the watch', as
   server.revision = 10;
   watch.send({});
   server.revision = 13;
-  watch.send({ events: [putAt(12), putAt(13)] });
+  watch.send({ events: [createPutEvent(12), createPutEvent(13)] });
   expect(await change).toBe(13);
 });
 
@@ -90,8 +90,8 @@ it('accepts a timeout beyond the maximum timer delay', async () => {
 });
 
 it('returns every entry of a large response, in order', async () => {
-  const revisions = Array.from({ length: 12_345 }, (_, at) => 2 + at);
-  server.kvs = revisions.map((revision) => putAt(revision).kv);
+  const revisions = Array.from({ length: 12_345 }, (_, index) => 2 + index);
+  server.kvs = revisions.map((revision) => createPutEvent(revision).kv);
   const { entries } = await store.range({ prefix: 'a' });
   expect(entries.map(({ revision }) => revision)).toEqual(revisions);
 });
@@ -101,7 +101,7 @@ it('opens another connection when the server accepts no more streams', async () 
   const watches = Array.from({ length: 7 }, () => store.watch('a', { from: 11 })[Symbol.asyncIterator]().next());
   await waitForWatch(7);
   expect(server.connections - before).toBeGreaterThanOrEqual(3);
-  for (const watch of server.watches) watch.send({ events: [putAt(11)] });
+  for (const watch of server.watches) watch.send({ events: [createPutEvent(11)] });
   expect(await Promise.all(watches)).toHaveLength(7);
 });
 

@@ -32,10 +32,10 @@ afterAll(async () => {
   await member.close();
 });
 
-const pem = (path: string): string => readFileSync(path, 'utf8');
+const readPem = (path: string): string => readFileSync(path, 'utf8');
 
 function toCertificates({ certFile, keyFile }: IssuedFiles): Certificates {
-  return { ca: pem(authority.caFile), cert: pem(certFile), key: pem(keyFile) };
+  return { ca: readPem(authority.caFile), cert: readPem(certFile), key: readPem(keyFile) };
 }
 
 it('authenticates with a client certificate, and calls the tls callback for each connection', async () => {
@@ -56,9 +56,9 @@ it('authenticates with a client certificate, and calls the tls callback for each
 it('fails with NotTrusted if either side does not trust the other', async () => {
   const stranger = await TestAuthority.create(directory, 'stranger');
   const foreign = await stranger.issue('foreign');
-  const mine = toCertificates(await authority.issue('trusted'));
-  const wrong = [{ ...mine, ca: pem(stranger.caFile) }, { ca: mine.ca }, toCertificates(foreign)];
-  for (const tls of wrong) {
+  const trustedCertificates = toCertificates(await authority.issue('trusted'));
+  const untrustedConfigs = [{ ...trustedCertificates, ca: readPem(stranger.caFile) }, { ca: trustedCertificates.ca }, toCertificates(foreign)];
+  for (const tls of untrustedConfigs) {
     expect(await failureOf(connect([address], { timeout: '3s', tls }))).toMatchObject({ code: 'NotTrusted' });
   }
 });

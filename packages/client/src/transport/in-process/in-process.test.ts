@@ -78,11 +78,11 @@ describe('the store of a member in this process', () => {
     const store = inProcess(member);
     await store.put('a', '1');
     await member.compact((await store.put('a', '2')).revision);
-    const many = Array.from({ length: 129 }, (_, at) => put(`many/${at}`, ''));
+    const tooManyPuts = Array.from({ length: 129 }, (_, index) => put(`many/${index}`, ''));
     const expected = [
       [() => collectChanges(store, 1, { from: 2 }), { code: 'Compacted', from: 3 }],
       [() => store.get('a', { revision: 2 }), { code: 'Compacted' }],
-      [() => store.txn([], many), { code: 'TooLarge' }],
+      [() => store.txn([], tooManyPuts), { code: 'TooLarge' }],
       [() => store.put('a', '3', { lease: { id: 7n } as never }), { code: 'LeaseLost' }],
       [() => store.put('a', '3', { signal: AbortSignal.abort() }), { code: 'Aborted' }],
       [() => store.put('', '3'), { code: 'Misused' }],
@@ -96,13 +96,13 @@ describe('the store of a member in this process', () => {
     ] as const;
     for (const [call, error] of expected)
       expect(await failureOf(call())).toMatchObject({ ...error, outcome: 'notApplied' });
-    const wrong = [
+    const invalidCalls = [
       () => store.follow({ prefix: 7 as never }),
       () => store.leader('a', { ttl: 7 } as never),
       () => store.queue(''),
       () => store.rateLimit('a', { limit: 0, per: '1s' }),
     ];
-    for (const call of wrong) expect(call).toThrow(expect.objectContaining({ code: 'Misused' }));
+    for (const call of invalidCalls) expect(call).toThrow(expect.objectContaining({ code: 'Misused' }));
     expect((await store.get('a')).entry?.text).toBe('2');
   });
 

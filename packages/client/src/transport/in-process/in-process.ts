@@ -96,7 +96,7 @@ class MemberTransport implements Transport {
     { from, previous, signal, prefixBytes }: Parameters<Transport['watch']>[1],
   ): AsyncIterable<Change> {
     const ended = new LinkedController(this.#closed.signal, signal);
-    if (ended.signal.aborted) return this.#changes([], prefixBytes, ended, signal);
+    if (ended.signal.aborted) return this.#toChanges([], prefixBytes, ended, signal);
     try {
       // The watch opens now, not when iteration starts, so that no change after this call is missed.
       const events = this.#member.watch(toWatchTarget(key, rangeEnd), {
@@ -104,7 +104,7 @@ class MemberTransport implements Transport {
         ...(from === undefined ? {} : { fromRevision: from }),
         ...(previous === undefined ? {} : { previous }),
       });
-      return this.#changes(events, prefixBytes, ended, signal);
+      return this.#toChanges(events, prefixBytes, ended, signal);
     } catch (error) {
       ended.release();
       throw toClientError(error, 'read');
@@ -151,9 +151,9 @@ class MemberTransport implements Transport {
     const backoff = new Backoff(this.#clock, BACKOFF);
     for (;;) {
       if (this.#closed.signal.aborted) throw storeClosed();
-      const leftMs = Math.max(0, timeoutMs - startedAt.elapsedMs());
+      const remainingMs = Math.max(0, timeoutMs - startedAt.elapsedMs());
       try {
-        const result = await attempt({ timeoutMs: leftMs, ...(signal === undefined ? {} : { signal }) });
+        const result = await attempt({ timeoutMs: remainingMs, ...(signal === undefined ? {} : { signal }) });
         if (result.type === 'ok') return convert(result.response);
         throw rejectionError(result.code);
       } catch (cause) {
@@ -167,7 +167,7 @@ class MemberTransport implements Transport {
     }
   }
 
-  async *#changes(
+  async *#toChanges(
     events: AsyncIterable<MemberEvent> | readonly [],
     prefixBytes: number,
     ended: LinkedController,

@@ -41,7 +41,7 @@ export class Gateways implements Connections {
     for (;;) {
       if (signal.aborted) throw signal.reason;
       if (this.ready !== null) return this.ready;
-      this.#search ??= this.#find().finally(() => {
+      this.#search ??= this.#findHealthyMember().finally(() => {
         this.#search = null;
       });
       await unlessAborted(this.#search, signal);
@@ -58,7 +58,7 @@ export class Gateways implements Connections {
   close(): void {}
 
   /** Probes all members in parallel, and picks the first healthy one. */
-  async #find(): Promise<void> {
+  async #findHealthyMember(): Promise<void> {
     this.#problem = null;
     this.#ready = null;
     const probes = this.#members.map(async (member) => {

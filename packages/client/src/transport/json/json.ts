@@ -43,9 +43,9 @@ function toJson(value: unknown): unknown {
 
 function toBase64(bytes: Uint8Array): string {
   let text = '';
-  for (let at = 0; at < bytes.length; at += CHUNK) {
+  for (let offset = 0; offset < bytes.length; offset += CHUNK) {
     // Spreading the bytes would take several times as long.
-    text += Reflect.apply(String.fromCharCode, null, bytes.subarray(at, at + CHUNK));
+    text += Reflect.apply(String.fromCharCode, null, bytes.subarray(offset, offset + CHUNK));
   }
   return btoa(text);
 }
@@ -53,7 +53,7 @@ function toBase64(bytes: Uint8Array): string {
 function decodeBytes(base64: unknown): Uint8Array {
   const text = atob(decodeString(base64));
   const bytes = new Uint8Array(text.length);
-  for (let at = 0; at < text.length; at++) bytes[at] = text.charCodeAt(at);
+  for (let offset = 0; offset < text.length; offset++) bytes[offset] = text.charCodeAt(offset);
   return bytes;
 }
 

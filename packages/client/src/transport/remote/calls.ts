@@ -177,17 +177,17 @@ function createTimeoutError(
 ): ClientError {
   const problem = members.ready === null ? members.problem : null;
   // A member's rejection is more informative than a failure to connect to another member.
-  const last = lastFailure === null || (problem !== null && problem.code !== 'NoAnswer') ? problem : lastFailure;
-  if (outcome === 'unknown' || last === null) {
+  const lastError = lastFailure === null || (problem !== null && problem.code !== 'NoAnswer') ? problem : lastFailure;
+  if (outcome === 'unknown' || lastError === null) {
     return new ClientError(
       'Timeout',
       outcome,
       `There was no response within ${Math.round(timeoutMs)} ms. ${describeOutcome(outcome)}`,
     );
   }
-  const why = 'text' in last ? last.text : last.message;
-  const text = `No member could serve the request within ${Math.round(timeoutMs)} ms. Last error: ${why}.`;
-  return new ClientError(last.code, outcome, text);
+  const reason = 'text' in lastError ? lastError.text : lastError.message;
+  const text = `No member could serve the request within ${Math.round(timeoutMs)} ms. Last error: ${reason}.`;
+  return new ClientError(lastError.code, outcome, text);
 }
 
 export function abortError(signal: AbortSignal | undefined, outcome: Outcome): ClientError {

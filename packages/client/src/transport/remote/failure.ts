@@ -50,8 +50,8 @@ export function classifyFailure(error: GrpcError): Failure {
   if (neverSent) return { code: 'NoAnswer', isRejected: true, remedy: 'otherMember', text };
   // gRPC servers check the size of a response after they have executed its request.
   if (/trying to send message larger/.test(text)) return { code: 'TooLarge', isRejected: false, remedy: 'none', text };
-  const [, known, remedy] = REJECTIONS.find(([pattern]) => pattern.test(text)) ?? [];
-  if (known !== undefined && remedy !== undefined) return { code: known, isRejected: true, remedy, text };
+  const [, errorCode, remedy] = REJECTIONS.find(([pattern]) => pattern.test(text)) ?? [];
+  if (errorCode !== undefined && remedy !== undefined) return { code: errorCode, isRejected: true, remedy, text };
   if (INVALID_REQUEST_CODES.includes(code)) return { code: 'Misused', isRejected: true, remedy: 'none', text };
   if (code === GrpcCode.unauthenticated) {
     return { code: 'Unauthenticated', isRejected: true, remedy: 'newLogin', text };
