@@ -1,7 +1,7 @@
 /** Helpers that format Markdown tables for the docs. */
-export function markdownTable(head: readonly string[], rows: readonly (readonly string[])[]): string {
+export function markdownTable(header: readonly string[], rows: readonly (readonly string[])[]): string {
   const formatRow = (cells: readonly string[]): string => `| ${cells.join(' | ')} |`;
-  return [formatRow(head), `|${'---|'.repeat(head.length)}`, ...rows.map(formatRow)].join('\n');
+  return [formatRow(header), `|${'---|'.repeat(header.length)}`, ...rows.map(formatRow)].join('\n');
 }
 
 export function formatInteger(value: number): string {

@@ -64,19 +64,19 @@ export function parseOptions(args: readonly string[]): { parts: string[]; option
   return { parts: positionals, options };
 }
 
-function parseNumber(flag: string, given: string, max: number): number {
-  const value = Number(given);
-  if (given.trim() === '' || !(value >= 0 && value <= max)) throw new Error(`${flag} is a number up to ${max}`);
+function parseNumber(flag: string, text: string, max: number): number {
+  const value = Number(text);
+  if (text.trim() === '' || !(value >= 0 && value <= max)) throw new Error(`${flag} is a number up to ${max}`);
   return value;
 }
 
-/** Returns the named entries of `known`, or all if none is named. Throws on an unknown name. */
+/** Returns the requested names, or all valid ones if none is requested. Throws on an unknown name. */
 export function selectNames<Name extends string>(
-  known: readonly Name[],
-  named: readonly string[],
+  validNames: readonly Name[],
+  requestedNames: readonly string[],
   flag: string,
 ): Name[] {
-  const unknownName = named.find((name) => !known.some((each) => each === name));
-  if (unknownName !== undefined) throw new Error(`${flag} is one of ${known.join(', ')}, not ${unknownName}`);
-  return known.filter((each) => named.length === 0 || named.includes(each));
+  const unknownName = requestedNames.find((name) => !validNames.some((each) => each === name));
+  if (unknownName !== undefined) throw new Error(`${flag} is one of ${validNames.join(', ')}, not ${unknownName}`);
+  return validNames.filter((each) => requestedNames.length === 0 || requestedNames.includes(each));
 }

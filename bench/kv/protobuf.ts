@@ -10,7 +10,7 @@ export function varintField(number: number, value: number): Uint8Array {
 
 function varint(value: number): number[] {
   const bytes = [];
-  let left = value;
-  for (; left >= 0x80; left = Math.floor(left / 128)) bytes.push((left & 0x7f) | 0x80);
-  return [...bytes, left];
+  let remaining = value;
+  for (; remaining >= 0x80; remaining = Math.floor(remaining / 128)) bytes.push((remaining & 0x7f) | 0x80);
+  return [...bytes, remaining];
 }

@@ -74,13 +74,13 @@ function connectMembers(): void {
   ip('link', 'add', 'switch', 'type', 'bridge');
   ip('link', 'set', 'switch', 'up');
   for (const id of MEMBERS) {
-    const inside = (...args: readonly string[]): void => ip('-n', `m${id}`, ...args);
+    const ipInNamespace = (...args: readonly string[]): void => ip('-n', `m${id}`, ...args);
     ip('netns', 'add', `m${id}`);
     ip('link', 'add', `peer${id}`, 'type', 'veth', 'peer', 'name', 'peers', 'netns', `m${id}`);
     ip('link', 'add', `client${id}`, 'type', 'veth', 'peer', 'name', 'clients', 'netns', `m${id}`);
-    inside('addr', 'add', `10.9.0.${id}/24`, 'dev', 'peers');
-    inside('addr', 'add', `10.8.${id}.2/24`, 'dev', 'clients');
-    for (const device of ['lo', 'peers', 'clients']) inside('link', 'set', device, 'up');
+    ipInNamespace('addr', 'add', `10.9.0.${id}/24`, 'dev', 'peers');
+    ipInNamespace('addr', 'add', `10.8.${id}.2/24`, 'dev', 'clients');
+    for (const device of ['lo', 'peers', 'clients']) ipInNamespace('link', 'set', device, 'up');
     ip('addr', 'add', `10.8.${id}.1/24`, 'dev', `client${id}`);
     ip('link', 'set', `client${id}`, 'up');
     ip('link', 'set', `peer${id}`, 'up');

@@ -20,10 +20,10 @@ export function placeholderKey(prefix: string): string {
 export function createTemplate(message: Buffer, key: string): Requests['at'] {
   const digits = message.indexOf(key) + key.length - KEY_DIGITS;
   return (number) => {
-    let left = number;
+    let remaining = number;
     for (let at = digits + KEY_DIGITS - 1; at >= digits; at--) {
-      message[at] = 0x30 + (left % 10);
-      left = Math.floor(left / 10);
+      message[at] = 0x30 + (remaining % 10);
+      remaining = Math.floor(remaining / 10);
     }
     return message;
   };

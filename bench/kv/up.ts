@@ -48,10 +48,10 @@ export async function benchUp(progress: (line: string) => void, quick: boolean):
 
 /** Measures `polder up`, which starts and supervises the members. */
 export async function measurePolderStart(nodeFlags: readonly string[] = []): Promise<number> {
-  const first = await freePorts(2 * MEMBERS);
+  const basePort = await freePorts(2 * MEMBERS);
   const root = temporaryDirectory();
-  const endpoints = Array.from({ length: MEMBERS }, (_, i) => ({ host: HOST, clientPort: first + 2 * i }));
-  const flags = ['--members', String(MEMBERS), '--data', join(root, 'data'), '--base-port', String(first)];
+  const endpoints = Array.from({ length: MEMBERS }, (_, i) => ({ host: HOST, clientPort: basePort + 2 * i }));
+  const flags = ['--members', String(MEMBERS), '--data', join(root, 'data'), '--base-port', String(basePort)];
   const [command, args] = tiedToParent(process.execPath, [POLDER, 'up', ...flags]);
   const startMs = performance.now();
   // `polder up` records its last cluster. A temporary directory keeps the user's own record intact.
@@ -96,15 +96,15 @@ async function measureEtcdStart(): Promise<number> {
 /** Resolves on the first acknowledgement from any member, because a client can use any of them. */
 async function waitForFirstWrite(endpoints: readonly Endpoint[]): Promise<void> {
   const endMs = performance.now() + START_MS;
-  let written = false;
+  let isWritten = false;
   const attempts = endpoints.map(async (endpoint) => {
-    while (!written && performance.now() < endMs) {
-      if (await put(endpoint, ATTEMPT_MS)) written = true;
+    while (!isWritten && performance.now() < endMs) {
+      if (await put(endpoint, ATTEMPT_MS)) isWritten = true;
       else await sleep(RETRY_MS);
     }
   });
   await Promise.race(attempts);
-  if (!written) throw new Error(`no write was acknowledged within ${START_MS / 1_000} s of the start`);
+  if (!isWritten) throw new Error(`no write was acknowledged within ${START_MS / 1_000} s of the start`);
 }
 
 export function formatUp(reports: readonly Up[]): string {

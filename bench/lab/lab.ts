@@ -131,9 +131,9 @@ async function measureFrames(lab: ServedLab, options: PictureOptions): Promise<n
 }
 
 async function bundle(file: string): Promise<string> {
-  const pathOf = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
-  const tsconfig = pathOf('../../packages/lab/tsconfig.json');
-  const bundler = await rolldown({ input: pathOf(file), platform: 'browser', tsconfig });
+  const resolvePath = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
+  const tsconfig = resolvePath('../../packages/lab/tsconfig.json');
+  const bundler = await rolldown({ input: resolvePath(file), platform: 'browser', tsconfig });
   try {
     const { output } = await bundler.generate({ format: 'iife' });
     return output[0].code;

@@ -45,8 +45,8 @@ async function timesOf({ members, flights, frames, isCut }: PictureOptions): Pro
     atUs += pace * FRAME_S;
     if (scene.flights.length < flights * 0.95) throw new Error(`Only ${scene.flights.length} messages are in flight.`);
   }
-  const drawn = box.querySelectorAll('.replica').length;
-  if (drawn !== members) throw new Error(`The picture shows ${drawn} replicas instead of ${members}.`);
+  const drawnCount = box.querySelectorAll('.replica').length;
+  if (drawnCount !== members) throw new Error(`The picture shows ${drawnCount} replicas instead of ${members}.`);
   render(null, box);
   return times;
 }
@@ -60,7 +60,7 @@ function buildRecording(size: number, inFlight: number, isCut: boolean): Recordi
   const endUs = 20 * FLIGHT_US;
   const ids = Array.from({ length: size }, (_, i) => i + 1);
   const log = [1, 2].map((index) => ({ index, term: 2, text: `x=${index}` }));
-  const stateOf = (id: number): MemberState => ({
+  const createMemberState = (id: number): MemberState => ({
     atUs: 0,
     up: true,
     paused: false,
@@ -99,7 +99,7 @@ function buildRecording(size: number, inFlight: number, isCut: boolean): Recordi
     endUs,
     events: [],
     hashes: [],
-    members: ids.map((id) => [id, stateOf(id)]),
+    members: ids.map((id) => [id, createMemberState(id)]),
     timers,
     flights,
     redirected: [],

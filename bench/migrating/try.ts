@@ -28,33 +28,33 @@ async function runScenario(createClient: (url: string) => PriceClient): Promise<
     // Wait long enough for an open breaker to become half-open.
     await sleep(400);
     service.set(mode);
-    const part: Label[] = [];
-    for (let call = 0; call < calls; call++) part.push(await client.price('ACME'));
-    labels.push(part);
+    const phaseLabels: Label[] = [];
+    for (let call = 0; call < calls; call++) phaseLabels.push(await client.price('ACME'));
+    labels.push(phaseLabels);
   }
   service.stop();
   return { labels, requests: service.requests };
 }
 
-let differ = false;
+let hasMismatch = false;
 for (const name of ['cockatiel', 'opossum', 'p-retry']) {
   const { before, after } = (await import(`./${name}.ts`)) as Record<'before' | 'after', (url: string) => PriceClient>;
   const results = { before: await runScenario(before), after: await runScenario(after) };
   console.log(`\n${name}`);
   for (const [when, { labels, requests }] of Object.entries(results)) {
-    console.log(`  ${when.padEnd(6)} ${labels.map((part) => summarize(part)).join(' | ')} (${requests} requests)`);
+    console.log(`  ${when.padEnd(6)} ${labels.map((phaseLabels) => summarize(phaseLabels)).join(' | ')} (${requests} requests)`);
   }
   // The breakers may open one call apart. But the same calls must succeed.
-  const successPattern = (result: ScenarioResult): string => JSON.stringify(result.labels.map((part) => part.map((label) => label === 'ok')));
+  const successPattern = (result: ScenarioResult): string => JSON.stringify(result.labels.map((phaseLabels) => phaseLabels.map((label) => label === 'ok')));
   if (successPattern(results.before) !== successPattern(results.after) || results.after.requests > results.before.requests) {
-    differ = true;
+    hasMismatch = true;
     console.log('  they differ');
   }
 }
-process.exitCode = differ ? 1 : 0;
+process.exitCode = hasMismatch ? 1 : 0;
 
-function summarize(part: readonly Label[]): string {
+function summarize(phaseLabels: readonly Label[]): string {
   const counts = new Map<Label, number>();
-  for (const label of part) counts.set(label, (counts.get(label) ?? 0) + 1);
+  for (const label of phaseLabels) counts.set(label, (counts.get(label) ?? 0) + 1);
   return [...counts].map(([label, count]) => `${count} ${label}`).join(', ');
 }

@@ -48,15 +48,15 @@ export function compare(calibration: Calibration, measurements: Measured, plan: 
   const clientMs = quantile(calibration.client, 0.5);
   const rows = [...measurements.strong].map(([name, samples]) => buildRow(plan, name, samples));
   const sightings = [...measurements.sightings].map(([name, samples]) => buildSighting(plan, name, samples));
-  const largest = (index: number): number => Math.max(...rows.map((row) => Math.abs(relativeError(row, index))));
+  const maxError = (index: number): number => Math.max(...rows.map((row) => Math.abs(relativeError(row, index))));
   return {
     links: [...calibration.links].map(([between, samples]) => ({ between, roundTripMs: quantile(samples, 0.5) - clientMs })),
     clientMs,
     diskMs: estimateDiskMs(calibration),
     rows,
     sightings,
-    medianError: largest(0),
-    p90Error: largest(1),
+    medianError: maxError(0),
+    p90Error: maxError(1),
     sightingsWithin: sightings.filter((sighting) => distanceFromInterval(sighting) === 0).length,
     sightingError: Math.max(...sightings.map(distanceFromInterval)),
   };
@@ -70,7 +70,7 @@ function buildRow({ requests }: PlanReport, name: string, samples: readonly numb
   return {
     what: `strong ${kind} at ${region}`,
     planned: [p50Us, p90Us, p99Us].map((us) => us / 1_000),
-    measured: QUANTILES.map((part) => quantile(samples, part)),
+    measured: QUANTILES.map((fraction) => quantile(samples, fraction)),
   };
 }
 
@@ -96,10 +96,10 @@ function relativeError({ planned, measured }: Row, index: number): number {
 export function formatAgreement(report: AgreementReport): string {
   const ms = (value: number): string => value.toFixed(1).padStart(7);
   const links = report.links.map(({ between, roundTripMs }) => `${between} ${roundTripMs.toFixed(1)}`).join(', ');
-  const [least, most] = report.diskMs;
+  const [minDiskMs, maxDiskMs] = report.diskMs;
   const lines = [
     'plan against three real members on loopback, in ms',
-    `  measured first: round trips ${links}; client ${report.clientMs.toFixed(1)}; disk ${least.toFixed(1)} to ${most.toFixed(1)}`,
+    `  measured first: round trips ${links}; client ${report.clientMs.toFixed(1)}; disk ${minDiskMs.toFixed(1)} to ${maxDiskMs.toFixed(1)}`,
     '                         p50 plan    real   error   p90 plan    real   error   p99 plan    real',
   ];
   for (const row of report.rows) {
@@ -117,8 +117,8 @@ export function formatAgreement(report: AgreementReport): string {
     );
   }
   const errors = [report.medianError, report.p90Error, report.sightingError];
-  const [median, p90, beside] = errors.map((error) => `${(100 * error).toFixed(1)} %`);
-  const within = `${report.sightingsWithin} of ${report.sightings.length} sightings within, the others at most ${beside} beside`;
+  const [median, p90, visibilityError] = errors.map((error) => `${(100 * error).toFixed(1)} %`);
+  const within = `${report.sightingsWithin} of ${report.sightings.length} sightings within, the others at most ${visibilityError} beside`;
   lines.push(`  largest error of a median ${median}, of a 90th percentile ${p90}; ${within}`);
   return lines.join('\n');
 }

@@ -69,7 +69,7 @@ async function calibrate(members: Members, calibration: Calibration, { samples }
     const others = members.map(({ name }) => name).filter((name) => name !== from && name !== to);
     for (const peer of others) await setLinks(member, 'block', { peer });
     await sampleLatencies(member, 'read', 'strong', samples, getOrCreateList(calibration.links, linkName(from, to)));
-    for (const peer of others) await setLinks(member, 'delay', { peer, delayMs: delayAt(from, peer) });
+    for (const peer of others) await setLinks(member, 'delay', { peer, delayMs: configuredDelayMs(from, peer) });
   }
 }
 
@@ -89,14 +89,14 @@ async function waitUntilJoined(member: ProcessMember): Promise<void> {
 }
 
 /** Returns the delay that `from` adds to its link with `to`. Each link's delay is configured on one end only. */
-function delayAt(from: string, to: string): number {
+function configuredDelayMs(from: string, to: string): number {
   return DELAYS.find(([a, b]) => a === from && b === to)?.[2] ?? 0;
 }
 
 async function measure(members: Members, measurements: Measured, sizes: Sizes): Promise<void> {
   for (const member of members) {
-    for (const what of ['read', 'write'] as const) {
-      await sampleLatencies(member, what, 'strong', sizes.requests, getOrCreateList(measurements.strong, `${what} ${member.name}`));
+    for (const operation of ['read', 'write'] as const) {
+      await sampleLatencies(member, operation, 'strong', sizes.requests, getOrCreateList(measurements.strong, `${operation} ${member.name}`));
     }
   }
   for (const writer of members) {
@@ -111,19 +111,19 @@ async function measure(members: Members, measurements: Measured, sizes: Sizes): 
 
 async function sampleLatencies(
   member: ProcessMember,
-  what: 'read' | 'write',
+  operation: 'read' | 'write',
   level: string,
   count: number,
   samplesMs: number[],
 ): Promise<void> {
   for (let i = 0; i < count; i++) {
     const key = `${level} ${i % KEYS}`;
-    const { status, ms } = await callRegisters(member, what, {
+    const { status, ms } = await callRegisters(member, operation, {
       key,
       level,
-      ...(what === 'write' ? { value: key } : {}),
+      ...(operation === 'write' ? { value: key } : {}),
     });
-    if (status !== 200) throw new Error(`${member.name} did not answer a ${level} ${what}`);
+    if (status !== 200) throw new Error(`${member.name} did not answer a ${level} ${operation}`);
     samplesMs.push(ms);
   }
 }
@@ -136,10 +136,10 @@ async function measureVisibilityMs(writer: ProcessMember, reader: ProcessMember)
   await callRegisters(writer, 'write', { key, value, level: 'eventual' });
   const acknowledgedMs = performance.now();
   for (;;) {
-    const askedMs = performance.now();
+    const requestedMs = performance.now();
     const { body, ms } = await callRegisters(reader, 'read', { key, level: 'eventual' });
     // The member read the value about halfway between the request and the answer.
-    if (body['value'] === value) return askedMs + ms / 2 - acknowledgedMs;
+    if (body['value'] === value) return requestedMs + ms / 2 - acknowledgedMs;
   }
 }
 

@@ -11,8 +11,8 @@ export interface Calibration {
 
 /** Returns how much longer an eventual write takes than a weak one, at the 10th and 90th percentile, in milliseconds. */
 export function estimateDiskMs({ weakWrites, eventualWrites }: Calibration): [number, number] {
-  const at = (part: number): number => Math.max(0.01, quantile(eventualWrites, part) - quantile(weakWrites, part));
-  const [low, high] = [at(0.1), at(0.9)];
+  const differenceAt = (fraction: number): number => Math.max(0.01, quantile(eventualWrites, fraction) - quantile(weakWrites, fraction));
+  const [low, high] = [differenceAt(0.1), differenceAt(0.9)];
   return low <= high ? [low, high] : [high, low];
 }
 
@@ -20,7 +20,7 @@ export function linkName(a: string, b: string): string {
   return [a, b].sort().join('–');
 }
 
-export function quantile(samples: readonly number[], part: number): number {
+export function quantile(samples: readonly number[], fraction: number): number {
   const sorted = [...samples].sort((a, b) => a - b);
-  return sorted[Math.min(sorted.length - 1, Math.floor(part * sorted.length))] ?? Number.NaN;
+  return sorted[Math.min(sorted.length - 1, Math.floor(fraction * sorted.length))] ?? Number.NaN;
 }

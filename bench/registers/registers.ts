@@ -166,7 +166,7 @@ export function formatRegisters(report: RegistersReport): string {
 /** Formats the table for docs/BENCHMARKS.md, with one row per operation and one column per caller count. */
 export function formatRegistersTable({ rows, load }: RegistersReport): string {
   const [first, ...others] = [...new Set(rows.map(({ callers }) => String(callers)))];
-  const head = ['operation', ...['/s', 'p99 ms', 'CPU µs'].flatMap((what) => [`${what}: ${first}`, ...others])];
+  const header = ['operation', ...['/s', 'p99 ms', 'CPU µs'].flatMap((metric) => [`${metric}: ${first}`, ...others])];
   const lines = [...new Set(rows.map(({ operation }) => operation))].map((operation) => {
     const measured = rows.filter((row) => row.operation === operation).map((row) => row.measured);
     return [
@@ -176,7 +176,7 @@ export function formatRegistersTable({ rows, load }: RegistersReport): string {
       ...measured.map(({ serverCpuUs }) => formatInteger(serverCpuUs)),
     ];
   });
-  return `${markdownTable(head, lines)}\n\nLoad of the machine at the end: ${load.toFixed(1)}`;
+  return `${markdownTable(header, lines)}\n\nLoad of the machine at the end: ${load.toFixed(1)}`;
 }
 
 function formatRow({ operation, callers, measured, roundsPerRead }: RegisterRow, kv?: number, etcd?: number): string {

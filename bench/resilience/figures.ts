@@ -16,8 +16,8 @@ import { compareSemantics, formatSemantics } from '../semantics/run.ts';
 import { type Chart, drawCharts } from './chart.ts';
 import { formatOutages, measureOutages } from './outages.ts';
 
-const PICTURE = fileURLToPath(new URL('fleet.svg', import.meta.url));
-const PAGE = fileURLToPath(new URL('README.md', import.meta.url));
+const CHART_PATH = fileURLToPath(new URL('fleet.svg', import.meta.url));
+const README_PATH = fileURLToPath(new URL('README.md', import.meta.url));
 
 const RETRY: FleetPolicies = {
   maxRetries: 3,
@@ -45,7 +45,7 @@ const JITTERS: readonly (readonly [ContentionJitter, string])[] = [
   ['decorrelated', 'decorrelated'],
 ];
 
-function fleetChart(
+function buildFleetChart(
   title: string,
   policies: Partial<FleetPolicies>,
 ): { chart: Chart; samples: readonly FleetSample[] } {
@@ -69,21 +69,21 @@ function fleetChart(
   return { chart, samples };
 }
 
-function fleetTable(fleets: readonly (readonly [string, readonly FleetSample[]])[]): string {
+function formatFleetTable(fleets: readonly (readonly [string, readonly FleetSample[]])[]): string {
   const spans = [
     ['before', 0, 10_000],
     ['brown-out', 10_000, 20_000],
     ['ten seconds after', 20_000, 30_000],
     ['the last ten seconds', 50_000, 60_000],
   ] as const;
-  const head = `| load / goodput per second | ${spans.map(([name]) => name).join(' | ')} |`;
+  const header = `| load / goodput per second | ${spans.map(([name]) => name).join(' | ')} |`;
   const rows = fleets.map(([name, samples]) => {
     const cells = spans.map(
       ([, from, to]) => `${mean(samples, 'load', from, to)} / ${mean(samples, 'goodput', from, to)}`,
     );
     return `| ${name} | ${cells.join(' | ')} |`;
   });
-  return [head, `|---|${spans.map(() => '---:|').join('')}`, ...rows].join('\n');
+  return [header, `|---|${spans.map(() => '---:|').join('')}`, ...rows].join('\n');
 }
 
 function mean(samples: readonly FleetSample[], metric: 'load' | 'goodput', fromMs: number, toMs: number): string {
@@ -92,7 +92,7 @@ function mean(samples: readonly FleetSample[], metric: 'load' | 'goodput', fromM
   return Math.round(sum / samplesInRange.length).toLocaleString('en');
 }
 
-function contentionTable(): string {
+function formatContentionTable(): string {
   const rows = JITTERS.map(([jitter, name]) => {
     const runs = Array.from({ length: 25 }, (_, seed) => simulateContention(100, jitter, seed + 1));
     const seconds = median(runs.map((run) => run.completionMs)) / 1_000;
@@ -109,17 +109,17 @@ function median(values: readonly number[]): number {
 function replaceSection(page: string, name: string, content: string): string {
   const [open, close] = [`<!-- ${name} -->`, `<!-- /${name} -->`];
   const [start, end] = [page.indexOf(open), page.indexOf(close)];
-  if (start === -1 || end < start) throw new Error(`${PAGE} has no place for ${name}`);
+  if (start === -1 || end < start) throw new Error(`${README_PATH} has no place for ${name}`);
   return `${page.slice(0, start + open.length)}\n${content}\n${page.slice(end)}`;
 }
 
-const fleets = Object.entries(FLEETS).map(([title, policies]) => ({ title, ...fleetChart(title, policies) }));
+const fleets = Object.entries(FLEETS).map(([title, policies]) => ({ title, ...buildFleetChart(title, policies) }));
 const charts = fleets.map(({ chart }) => chart);
-writeFileSync(PICTURE, drawCharts(charts, 2));
-let page = readFileSync(PAGE, 'utf8');
-page = replaceSection(page, 'fleet', fleetTable(fleets.map(({ title, samples }) => [title, samples])));
-page = replaceSection(page, 'contention', contentionTable());
+writeFileSync(CHART_PATH, drawCharts(charts, 2));
+let page = readFileSync(README_PATH, 'utf8');
+page = replaceSection(page, 'fleet', formatFleetTable(fleets.map(({ title, samples }) => [title, samples])));
+page = replaceSection(page, 'contention', formatContentionTable());
 page = replaceSection(page, 'outages', formatOutages(await measureOutages()));
 console.error('the fleets are drawn; asking the libraries takes half a minute');
 page = replaceSection(page, 'semantics', formatSemantics(await compareSemantics()));
-writeFileSync(PAGE, page);
+writeFileSync(README_PATH, page);

@@ -27,12 +27,12 @@ const responses: fc.Arbitrary<RangeResponse> = fc.record({
 });
 const chunkOffsets = fc.array(fc.nat(2_000));
 
-const PAIRS = Array.from({ length: 100 }, (_, at) => ({
-  key: Uint8Array.of(100 + at),
+const PAIRS = Array.from({ length: 100 }, (_, index) => ({
+  key: Uint8Array.of(100 + index),
   createRevision: 1n,
   modRevision: 1n,
   version: 1n,
-  value: Uint8Array.of(7, at),
+  value: Uint8Array.of(7, index),
   lease: 0n,
 }));
 
@@ -76,9 +76,9 @@ it('a pair with a wrong length has the same outcome as in a response that arrive
   );
   // Corrupts the length of a pair, and then the length of its key.
   const pairBytes = message.indexOf(18, 1);
-  for (const at of [50 * pairBytes + 1, 50 * pairBytes + 3]) {
+  for (const index of [50 * pairBytes + 1, 50 * pairBytes + 3]) {
     for (let length = 0; length < 256; length++) {
-      const damaged = message.with(at, length);
+      const damaged = message.with(index, length);
       const reassembled = reassemble(damaged, [52 * pairBytes]) as Uint8Array;
       expect(tryDecode(() => decodeRangeResponse(reassembled))).toEqual(tryDecode(() => RangeResponse.decode(damaged)));
     }

@@ -63,10 +63,10 @@ describe.each([
   });
 
   it('agrees with the generated decoder on unknown fields and corrupt bytes', () => {
-    for (let at = 0; at < message.length; at++) {
+    for (let index = 0; index < message.length; index++) {
       for (const byte of [0, 1, 10, 18, 24, 56, 120]) {
-        const changed = message.with(at, byte);
-        expect(tryDecode(decode, changed)).toEqual(tryDecode(decodeGenerated, changed));
+        const corrupted = message.with(index, byte);
+        expect(tryDecode(decode, corrupted)).toEqual(tryDecode(decodeGenerated, corrupted));
       }
     }
   });

@@ -27,7 +27,7 @@ it('a response contains the pairs that were encoded', () => {
 });
 
 it('decodes well-formed pairs, and consumes no bytes of truncated or unusual ones', () => {
-  const known: KeyValue = {
+  const expected: KeyValue = {
     key: Uint8Array.of(7),
     createRevision: 2n ** 40n,
     modRevision: 2n ** 40n,
@@ -35,18 +35,18 @@ it('decodes well-formed pairs, and consumes no bytes of truncated or unusual one
     value: Uint8Array.of(8, 9),
     lease: 2n ** 62n,
   };
-  const encoded = KeyValue.encode(known).finish();
+  const encoded = KeyValue.encode(expected).finish();
   const decode = (message: Uint8Array, length = message.length) => {
     const reader = new BinaryReader(message);
     return { pair: decodePair(reader, length), read: reader.pos };
   };
-  expect(decode(encoded)).toEqual({ pair: known, read: encoded.length });
-  const unleased = KeyValue.encode({ ...known, lease: 0n }).finish();
+  expect(decode(encoded)).toEqual({ pair: expected, read: encoded.length });
+  const unleased = KeyValue.encode({ ...expected, lease: 0n }).finish();
   for (const length of [1, 2, 5, unleased.length - 1]) {
     expect(decode(unleased, length)).toEqual({ pair: null, read: 0 });
     expect(decode(unleased.subarray(0, length), unleased.length)).toEqual({ pair: null, read: 0 });
   }
   const unknownField = Uint8Array.of(...encoded, 56, 1);
   expect(decode(unknownField)).toEqual({ pair: null, read: 0 });
-  expect(readPair(new BinaryReader(unknownField), unknownField.length)).toEqual(known);
+  expect(readPair(new BinaryReader(unknownField), unknownField.length)).toEqual(expected);
 });

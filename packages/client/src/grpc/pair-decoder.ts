@@ -36,26 +36,26 @@ export function decodePair(reader: BinaryReader, length: number): KeyValue | nul
     value: NO_BYTES,
     lease: 0n,
   };
-  let at = pos;
-  while (at < end) {
-    const tag = buf[at++] as number;
-    const start = at;
-    let byte = buf[at++] as number;
+  let offset = pos;
+  while (offset < end) {
+    const tag = buf[offset++] as number;
+    const start = offset;
+    let byte = buf[offset++] as number;
     let number = byte & 0x7f;
     for (let scale = 0x80; byte >= 0x80 && scale < SAFE_SCALE; scale *= 0x80) {
-      byte = buf[at++] as number;
+      byte = buf[offset++] as number;
       number += (byte & 0x7f) * scale;
     }
     if (tag === 10 || tag === 42) {
-      const bytes = buf.subarray(at, at + number);
+      const bytes = buf.subarray(offset, offset + number);
       if (tag === 10) pair.key = bytes;
       else pair.value = bytes;
-      at += number;
+      offset += number;
     } else if (tag === 48) {
       // Lease ids need all 64 bits.
       reader.pos = start;
       pair.lease = reader.int64() as bigint;
-      at = reader.pos;
+      offset = reader.pos;
       reader.pos = pos;
     } else if (byte >= 0x80) {
       return null;
@@ -69,7 +69,7 @@ export function decodePair(reader: BinaryReader, length: number): KeyValue | nul
       return null;
     }
   }
-  if (at !== end || end > reader.len) return null;
+  if (offset !== end || end > reader.len) return null;
   reader.pos = end;
   return pair;
 }

@@ -55,8 +55,8 @@ export class GrpcError extends Error {
 export function encodeGrpcMessage(message: string): string {
   let encoded = '';
   for (const byte of new TextEncoder().encode(message)) {
-    const plain = byte >= 0x20 && byte <= 0x7e && byte !== 0x25;
-    encoded += plain ? String.fromCharCode(byte) : `%${byte.toString(16).toUpperCase().padStart(2, '0')}`;
+    const isPlain = byte >= 0x20 && byte <= 0x7e && byte !== 0x25;
+    encoded += isPlain ? String.fromCharCode(byte) : `%${byte.toString(16).toUpperCase().padStart(2, '0')}`;
   }
   return encoded;
 }
@@ -87,6 +87,6 @@ export function parseGrpcTimeout(value: string): number | null {
 }
 
 export function formatGrpcTimeout(timeoutMs: number): string {
-  const whole = Math.max(1, Math.ceil(timeoutMs));
-  return whole < 1e8 ? `${whole}m` : `${Math.min(Math.ceil(whole / 1000), 99_999_999)}S`;
+  const wholeMs = Math.max(1, Math.ceil(timeoutMs));
+  return wholeMs < 1e8 ? `${wholeMs}m` : `${Math.min(Math.ceil(wholeMs / 1000), 99_999_999)}S`;
 }

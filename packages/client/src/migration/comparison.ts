@@ -62,17 +62,17 @@ export class Comparison {
 
   #compare(from: Entry | undefined, to: Entry | undefined): KeyChange | null {
     if (from !== undefined && from.lease !== NO_LEASE) this.leased++;
-    const wanted = from?.lease === NO_LEASE && from.key !== FENCE_KEY ? from : undefined;
+    const sourceEntry = from?.lease === NO_LEASE && from.key !== FENCE_KEY ? from : undefined;
     // A key with a lease belongs to a program that already uses the target.
-    const found = to?.lease === NO_LEASE && to.key !== FENCE_KEY ? to : undefined;
-    if (wanted !== undefined) {
+    const targetEntry = to?.lease === NO_LEASE && to.key !== FENCE_KEY ? to : undefined;
+    if (sourceEntry !== undefined) {
       this.keys++;
-      this.#digest('source', wanted);
+      this.#digest('source', sourceEntry);
     }
-    if (found !== undefined) this.#digest('target', found);
-    if (wanted === undefined) return found === undefined ? null : { key: found.keyBytes, value: null };
-    if (found !== undefined && Buffer.compare(wanted.bytes, found.bytes) === 0) return null;
-    return { key: wanted.keyBytes, value: wanted.bytes };
+    if (targetEntry !== undefined) this.#digest('target', targetEntry);
+    if (sourceEntry === undefined) return targetEntry === undefined ? null : { key: targetEntry.keyBytes, value: null };
+    if (targetEntry !== undefined && Buffer.compare(sourceEntry.bytes, targetEntry.bytes) === 0) return null;
+    return { key: sourceEntry.keyBytes, value: sourceEntry.bytes };
   }
 
   #digest(side: 'source' | 'target', { keyBytes, bytes }: Entry): void {

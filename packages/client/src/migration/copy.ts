@@ -150,14 +150,14 @@ class Copy {
     if (error !== null && !isGap) throw error;
   }
 
-  async #finish(comparison: Comparison, before: number): Promise<Copied> {
+  async #finish(comparison: Comparison, revisionBeforeComparison: number): Promise<Copied> {
     const { keys, leased } = comparison;
     const { source: digest, target } = comparison.digests();
     if (digest !== target) throw new Error('The digests differ, although no key does.');
     const sourceRevision = await this.#sourceRevision();
     await this.#raise(sourceRevision);
     const targetRevision = await this.#target.release();
-    return { keys, leased, digest, sourceRevision, targetRevision, isQuiet: sourceRevision === before };
+    return { keys, leased, digest, sourceRevision, targetRevision, isQuiet: sourceRevision === revisionBeforeComparison };
   }
 
   /** Raises the target's revision to that of the source. The copy's final write then takes it above the source's. */

@@ -15,42 +15,42 @@ export class Cursor {
   readonly #store: BasicStore;
   #limit = FIRST_PAGE;
   #page: readonly Entry[] = [];
-  #at = 0;
+  #index = 0;
   /** The prefetched next page, or null after the last. */
-  #next: Promise<RangeResult> | null;
+  #nextPage: Promise<RangeResult> | null;
 
   constructor(context: CallContext, store: BasicStore) {
     this.#context = context;
     this.#store = store;
-    this.#next = this.#read(new Uint8Array(0));
+    this.#nextPage = this.#read(new Uint8Array(0));
   }
 
   /** The entry at the cursor. It is undefined if `fill` must be called, or at the end. */
   get entry(): Entry | undefined {
-    return this.#page[this.#at];
+    return this.#page[this.#index];
   }
 
   /** Whether `fill` would read another page. */
   get needsFill(): boolean {
-    return this.entry === undefined && this.#next !== null;
+    return this.entry === undefined && this.#nextPage !== null;
   }
 
   advance(): void {
-    this.#at++;
+    this.#index++;
   }
 
   /** Moves to the next page if the current one is exhausted. Resolves with false after the last entry. */
   async fill(): Promise<boolean> {
     if (this.entry !== undefined) return true;
-    if (this.#next === null) return false;
-    const { entries, more, revision } = await this.#next;
+    if (this.#nextPage === null) return false;
+    const { entries, more, revision } = await this.#nextPage;
     this.revision = revision;
     this.#page = entries;
-    this.#at = 0;
+    this.#index = 0;
     const last = entries.at(-1);
     const bytes = entries.reduce((sum, { keyBytes, bytes: value }) => sum + keyBytes.length + value.length, 1);
     this.#limit = Math.max(1, Math.min(MAX_PAGE, this.#limit * 4, Math.floor((entries.length * PAGE_BYTES) / bytes)));
-    this.#next = more && last !== undefined ? this.#read(keyAfter(last.keyBytes)) : null;
+    this.#nextPage = more && last !== undefined ? this.#read(keyAfter(last.keyBytes)) : null;
     return last !== undefined;
   }
 

@@ -10,11 +10,11 @@ const MAX_IN_FLIGHT = 256;
 const MAX_REVISION_GAP = 1_000_000;
 
 /** Throws if the revision is too far below the wanted one. */
-export function checkRevisionGap(current: number, wanted: number): void {
-  const missing = wanted - current;
-  if (missing <= MAX_REVISION_GAP) return;
-  const text = `The target is at revision ${current}, and the source at ${wanted}. Each revision costs one write, and ${missing} would take too long.`;
-  const advice = `Restore a backup of the empty target with --bump-revision ${missing}, and copy into that.`;
+export function checkRevisionGap(current: number, targetRevision: number): void {
+  const gap = targetRevision - current;
+  if (gap <= MAX_REVISION_GAP) return;
+  const text = `The target is at revision ${current}, and the source at ${targetRevision}. Each revision costs one write, and ${gap} would take too long.`;
+  const advice = `Restore a backup of the empty target with --bump-revision ${gap}, and copy into that.`;
   throw misused(
     `${text} ${advice} If no other system compares fencing tokens, copy without raising the revision (--no-raise).`,
   );
@@ -23,18 +23,18 @@ export function checkRevisionGap(current: number, wanted: number): void {
 /** Calls `write` until the revision is at least the wanted one. `write` makes one transaction and resolves with its revision. */
 export async function raiseRevision(
   current: number,
-  wanted: number,
+  targetRevision: number,
   write: () => Promise<number>,
   onProgress: (revision: number) => void = () => undefined,
 ): Promise<void> {
-  checkRevisionGap(current, wanted);
+  checkRevisionGap(current, targetRevision);
   let reached = current;
   const writeLoop = async (): Promise<void> => {
-    while (reached < wanted) {
+    while (reached < targetRevision) {
       reached = Math.max(reached, await write());
       onProgress(reached);
     }
   };
   // Concurrent writes may overshoot the wanted revision, which is harmless.
-  await Promise.all(Array.from({ length: Math.min(wanted - current, MAX_IN_FLIGHT) }, writeLoop));
+  await Promise.all(Array.from({ length: Math.min(targetRevision - current, MAX_IN_FLIGHT) }, writeLoop));
 }

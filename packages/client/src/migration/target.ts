@@ -60,17 +60,17 @@ export class Target {
     return succeeded;
   }
 
-  async checkRaise(wanted: number): Promise<void> {
-    checkRevisionGap((await this.#get(this.store)).revision, wanted);
+  async checkRaise(targetRevision: number): Promise<void> {
+    checkRevisionGap((await this.#get(this.store)).revision, targetRevision);
   }
 
-  async raiseRevision(wanted: number, onProgress: (revision: number) => void): Promise<void> {
+  async raiseRevision(targetRevision: number, onProgress: (revision: number) => void): Promise<void> {
     const write = async (): Promise<number> => {
       const { succeeded, revision } = await this.#txn([key(FENCE_KEY).is(this.#token)], [put(FENCE_KEY, this.#token)]);
       if (!succeeded) throw fencedError();
       return revision;
     };
-    await raiseRevision((await this.#get(this.store)).revision, wanted, write, onProgress);
+    await raiseRevision((await this.#get(this.store)).revision, targetRevision, write, onProgress);
   }
 
   /** Deletes the token, and resolves with the target's revision. */

@@ -27,8 +27,8 @@ export class PartitionedLease implements Lease {
     this.lost.throwIfAborted();
     if (this.#isClosed)
       throw new ClientError('LeaseLost', 'notApplied', 'The lease was closed, so no more keys can be attached to it.');
-    const known = this.#leases.get(store);
-    if (known !== undefined) return known;
+    const existing = this.#leases.get(store);
+    if (existing !== undefined) return existing;
     const granted = store.lease(this.#options);
     this.#leases.set(store, granted);
     try {

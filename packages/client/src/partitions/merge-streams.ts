@@ -31,7 +31,7 @@ export async function* mergeStreams<T>(
     );
   };
   for (const source of iterators.keys()) read(source);
-  for (let open = iterators.length; open > 0; ) {
+  for (let openCount = iterators.length; openCount > 0; ) {
     await wakeUp.wait();
     for (const { source, next } of pending.splice(0)) {
       let result: IteratorResult<T, void> | undefined = next();
@@ -40,7 +40,7 @@ export async function* mergeStreams<T>(
         if (!isContinued(result.value)) break;
         result = await iterators[source]?.next();
       }
-      if (result?.done === true) open--;
+      if (result?.done === true) openCount--;
       else read(source);
     }
   }

@@ -135,9 +135,9 @@ function missingClusterError(): ClientError {
 
 function mixedPlacementsError(): ClientError {
   const text = 'The clusters of the list belong to different placements.';
-  const why =
+  const reason =
     'They were used separately before, or programs with different lists started for the first time at the same moment.';
   return misused(
-    `${text} ${why} Delete the key ${PARTITION_KEY} on all clusters that have no data, and give all programs the same list.`,
+    `${text} ${reason} Delete the key ${PARTITION_KEY} on all clusters that have no data, and give all programs the same list.`,
   );
 }

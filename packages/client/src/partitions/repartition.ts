@@ -37,8 +37,8 @@ export async function repartition(
     await raiseNewClusterRevisions(context, placement.stores, placement.before);
     let moved = 0;
     // Repeat until nothing moves, because a program may have kept writing until it noticed the move.
-    for (let last = -1; last !== moved; ) {
-      last = moved;
+    for (let previousMoved = -1; previousMoved !== moved; ) {
+      previousMoved = moved;
       const clusters = await Promise.all(placement.stores.map((store) => beginRound(context, store)));
       for (const cluster of clusters) moved += await moveFrom(context, clusters, cluster);
     }

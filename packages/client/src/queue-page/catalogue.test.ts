@@ -18,10 +18,10 @@ function parseQueueNames(metrics: string): string[] {
 }
 
 test.each([
-  ['numbered', (at: number) => `tenant/${at}`],
-  ['scattered', (at: number) => (Math.imul(at + 1, 0x9e3779b1) >>> 0).toString(16)],
+  ['numbered', (index: number) => `tenant/${index}`],
+  ['scattered', (index: number) => (Math.imul(index + 1, 0x9e3779b1) >>> 0).toString(16)],
 ])('reports thousands of %s queues, with bounded requests and counted keys per queue', async (_, makeName) => {
-  const names = Array.from({ length: 2_500 }, (_, at) => makeName(at));
+  const names = Array.from({ length: 2_500 }, (_, index) => makeName(index));
   const store = await createStore(names);
   let cost = { requests: 0, counted: 0 };
   const txn: Store['txn'] = async (...input) => {
@@ -44,10 +44,10 @@ test.each([
 test('does not recount the keys of a very large queue for each queue that sorts before it', async () => {
   const names = 'abcdefghijklmnopqrstuvwxyzé'.split('').flatMap((letter) => [`${letter}-jobs`, `shop-${letter}`]);
   const store = await createStore(names);
-  for (let at = 0; at < 3_000; at += 100) {
+  for (let index = 0; index < 3_000; index += 100) {
     await store.txn(
       [],
-      Array.from({ length: 100 }, (_, more) => put(`queues/shop-y/failed/${at + more}`, '{}')),
+      Array.from({ length: 100 }, (_, offset) => put(`queues/shop-y/failed/${index + offset}`, '{}')),
     );
   }
   let counted = 0;
@@ -63,8 +63,8 @@ test('does not recount the keys of a very large queue for each queue that sorts 
 test('rejects a store with more keys below `queues/` than it can search, instead of omitting queues', async () => {
   const store = await createStore(['mail']);
   await store.put('queues/other', '');
-  const found = await store.range({ prefix: 'queues/other' });
+  const rangeResult = await store.range({ prefix: 'queues/other' });
   const result = await store.txn([], []);
-  const endless: Store['txn'] = async (_, reads) => ({ ...result, read: reads.map(() => ({ ...found, count: 2 })) });
+  const endless: Store['txn'] = async (_, reads) => ({ ...result, read: reads.map(() => ({ ...rangeResult, count: 2 })) });
   await expect(queueMetrics({ ...store, txn: endless })()).rejects.toMatchObject({ code: 'TooLarge' });
 });

@@ -33,7 +33,7 @@ export class Catalogue {
   /** The queues that the program has selected, or null for all queues. */
   readonly #selected: ReadonlySet<string> | null;
   /** The queues that were in use at the last count. */
-  #known: readonly string[] = [];
+  #knownNames: readonly string[] = [];
   #counting: Promise<readonly CountedQueue[]> | null = null;
 
   /** `call` is the name of the public function, for error messages. */
@@ -68,7 +68,7 @@ export class Catalogue {
   async #count(): Promise<readonly CountedQueue[]> {
     const names = [...(this.#selected ?? (await this.#discover()))].sort();
     const queues = await mapConcurrently(names, async (name) => ({ name, ...(await this.#control(name).counts()) }));
-    this.#known = queues.filter(isInUse).map(({ name }) => name);
+    this.#knownNames = queues.filter(isInUse).map(({ name }) => name);
     return queues;
   }
 
@@ -77,9 +77,9 @@ export class Catalogue {
    * limit, so the reads cover only the gaps between the key prefixes of known queues.
    */
   async #discover(): Promise<ReadonlySet<string>> {
-    const names = new Set(this.#known);
+    const names = new Set(this.#knownNames);
     let unrelatedCount = 0;
-    const narrow = ([from, to]: Gap, { entries, count }: RangeResult): readonly Gap[] => {
+    const narrowGap = ([from, to]: Gap, { entries, count }: RangeResult): readonly Gap[] => {
       const key = entries[0]?.key;
       if (key === undefined) return [];
       const name = parseQueueName(key);
@@ -89,14 +89,14 @@ export class Catalogue {
       if (count === 1) return [];
       const rest: Gap = [`${key}\0`, to];
       const folders = name === null ? findUnrelatedFolders(key) : new QueueKeys(name).folders;
-      return subtract(count < SPLIT_KEYS ? [rest] : split(rest, sharedLength(from, key)), folders);
+      return subtract(count < SPLIT_KEYS ? [rest] : split(rest, commonPrefixLength(from, key)), folders);
     };
     const search = async (batch: readonly Gap[]): Promise<readonly Gap[]> => {
       const reads = batch.map(([from, to]) => getSome({ from, to }, { limit: 1, keysOnly: true }));
       const { read } = await this.#store.txn([], reads);
-      return batch.flatMap((gap, at) => narrow(gap, read[at] as RangeResult));
+      return batch.flatMap((gap, at) => narrowGap(gap, read[at] as RangeResult));
     };
-    const knownFolders = this.#known.flatMap((name) => new QueueKeys(name).folders);
+    const knownFolders = this.#knownNames.flatMap((name) => new QueueKeys(name).folders);
     let gaps = subtract([[ROOT, folderEnd(ROOT)]], knownFolders);
     while (gaps.length > 0) gaps = (await mapConcurrently(chunk(gaps, GAPS_PER_READ), search)).flat();
     return names;
@@ -171,11 +171,11 @@ function subtract(gaps: readonly Gap[], folders: readonly string[]): Gap[] {
 
 /** Compares by code point, which matches the store's UTF-8 byte order. `<` would compare UTF-16 code units. */
 function compareKeys(a: string, b: string): number {
-  const at = sharedLength(a, b);
+  const at = commonPrefixLength(a, b);
   return (a.codePointAt(at) ?? -1) - (b.codePointAt(at) ?? -1);
 }
 
-function sharedLength(a: string, b: string): number {
+function commonPrefixLength(a: string, b: string): number {
   let at = 0;
   while (at < a.length && a[at] === b[at]) at++;
   return at;

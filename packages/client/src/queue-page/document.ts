@@ -18,7 +18,7 @@ type Part = Html | string | number | false | null | undefined | readonly Part[];
  * Template tag that escapes every interpolated value unless it is already `Html`. Values in attributes must be quoted.
  */
 export function html(markup: TemplateStringsArray, ...parts: readonly Part[]): Html {
-  return new Html(markup.map((text, at) => text + toMarkup(parts[at])).join(''));
+  return new Html(markup.map((text, index) => text + toMarkup(parts[index])).join(''));
 }
 
 function toMarkup(part: Part): string {

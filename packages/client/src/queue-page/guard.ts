@@ -34,7 +34,7 @@ export class Guard {
   #isTrustedHost({ hostname }: URL, { socket }: IncomingMessage): boolean {
     const isTls = 'encrypted' in socket && socket.encrypted === true;
     const isAddress = hostname === 'localhost' || isIP(hostname.replace(/^\[|\]$/g, '')) !== 0;
-    return isTls || isAddress || this.#hosts.some((own) => own.hostname === hostname);
+    return isTls || isAddress || this.#hosts.some((trustedHost) => trustedHost.hostname === hostname);
   }
 
   /**
@@ -46,7 +46,7 @@ export class Guard {
     if (site !== undefined) return site === 'same-origin';
     const origin = parseHost(headers.origin?.replace(/^https?:\/\//, ''));
     // A proxy may have replaced the host.
-    return headers.origin !== 'null' && [host, ...this.#hosts].some((own) => own.host === origin?.host);
+    return headers.origin !== 'null' && [host, ...this.#hosts].some((trustedHost) => trustedHost.host === origin?.host);
   }
 }
 

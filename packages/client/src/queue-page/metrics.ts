@@ -42,15 +42,15 @@ export function queueMetrics(
   return async (callOptions = {}) => {
     checkOptions('The function of queueMetrics', callOptions, ['signal']);
     const { signal } = callOptions;
-    const counted = catalogue.all();
+    const pendingCounts = catalogue.all();
     // Avoids an unhandled rejection if the signal is already aborted.
-    counted.catch(() => undefined);
-    const queues = await (signal === undefined ? counted : unlessAborted(counted, signal));
-    const out = new PrometheusWriter();
+    pendingCounts.catch(() => undefined);
+    const queues = await (signal === undefined ? pendingCounts : unlessAborted(pendingCounts, signal));
+    const writer = new PrometheusWriter();
     for (const [name, help, getValue] of GAUGES) {
-      const add = out.family('gauge', `polder_queue_${name}`, help);
+      const add = writer.family('gauge', `polder_queue_${name}`, help);
       for (const queue of queues) add({ queue: queue.name }, getValue(queue));
     }
-    return out.toString();
+    return writer.toString();
   };
 }

@@ -99,12 +99,12 @@ export function queuePage<Request extends IncomingMessage = IncomingMessage>(
   };
 
   return (request, response) => {
-    const failed = (error: unknown): PageResponse => {
+    const handleError = (error: unknown): PageResponse => {
       onError(error);
       return errorPage(500, "The page has failed. The program's log says why.");
     };
     void respond(request)
-      .catch(failed)
+      .catch(handleError)
       .then(({ status, title = 'Queues', main, headers }) => {
         // The application may already have responded, for example in `allow`.
         if (response.headersSent) return;
@@ -148,8 +148,8 @@ async function findJob(queue: QueueControl<unknown>, id: string): Promise<FoundJ
   const job = await queue.get(id);
   if (job?.state !== 'failed') return job;
   // `get` does not return the stack trace, so look it up with `failed`.
-  const listed = await queue.failed({ fromId: id, limit: PAGE_SIZE });
-  return { ...job, details: listed.find((each) => each.id === id && each.failedMs === job.failedMs)?.details };
+  const failedJobs = await queue.failed({ fromId: id, limit: PAGE_SIZE });
+  return { ...job, details: failedJobs.find((each) => each.id === id && each.failedMs === job.failedMs)?.details };
 }
 
 async function handleAction(catalogue: Catalogue, query: URLSearchParams): Promise<PageResponse> {

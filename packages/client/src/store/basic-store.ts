@@ -128,9 +128,9 @@ export class TransportStore implements BasicStore {
     return { revision };
   }
 
-  async delete(which: Bytes | Span, options: RequestOptions = {}): Promise<{ revision: number; deleted: number }> {
+  async delete(keyOrSpan: Bytes | Span, options: RequestOptions = {}): Promise<{ revision: number; deleted: number }> {
     checkOptions('delete', options, ['signal', 'timeout']);
-    const request = { type: 'deleteRange', ...this.#keyspace.range(spanOf(which)) } as const;
+    const request = { type: 'deleteRange', ...this.#keyspace.range(spanOf(keyOrSpan)) } as const;
     const { revision, deleted } = await this.#transport.call(request, options);
     return { revision, deleted };
   }
@@ -145,18 +145,18 @@ export class TransportStore implements BasicStore {
     checkParts(then, 'The second argument of txn', 'operation');
     checkParts(otherwise, 'The third argument of txn', 'operation');
     checkOptions('txn', options, ['signal', 'timeout']);
-    const { succeeded, revision, read } = await this.#transport.call(this.#txn(when, then, otherwise), options);
+    const { succeeded, revision, read } = await this.#transport.call(this.#toTxnRequest(when, then, otherwise), options);
     return {
       succeeded,
       revision,
-      read: read.map(({ kvs, more, count }) => ({ entries: this.#entries(kvs), more, count: Number(count), revision })),
+      read: read.map(({ kvs, more, count }) => ({ entries: this.#toEntries(kvs), more, count: Number(count), revision })),
     };
   }
 
-  watch(which: Bytes | Span, options: Parameters<BasicStore['watch']>[1] = {}): AsyncIterable<Change> {
+  watch(keyOrSpan: Bytes | Span, options: Parameters<BasicStore['watch']>[1] = {}): AsyncIterable<Change> {
     checkOptions('watch', options, ['signal', 'from', 'previous', 'isBackground']);
     const { prefixBytes } = this.#keyspace;
-    return this.#transport.watch(this.#keyspace.range(spanOf(which)), { ...options, prefixBytes });
+    return this.#transport.watch(this.#keyspace.range(spanOf(keyOrSpan)), { ...options, prefixBytes });
   }
 
   async lease(options: Parameters<BasicStore['lease']>[0]): Promise<Lease> {
@@ -187,40 +187,40 @@ export class TransportStore implements BasicStore {
       options,
     );
     const { kvs, more, count } = response;
-    const entries = this.#entries(kvs.length <= ENTRIES_PER_TICK ? kvs : kvs.slice(0, ENTRIES_PER_TICK));
+    const entries = this.#toEntries(kvs.length <= ENTRIES_PER_TICK ? kvs : kvs.slice(0, ENTRIES_PER_TICK));
     // Converting a million entries takes half a second, so other tasks get to run in between.
     while (entries.length < kvs.length) {
       await yieldToEventLoop();
-      for (const entry of this.#entries(kvs.slice(entries.length, entries.length + ENTRIES_PER_TICK)))
+      for (const entry of this.#toEntries(kvs.slice(entries.length, entries.length + ENTRIES_PER_TICK)))
         entries.push(entry);
     }
     return { entries, more, count: Number(count), revision: response.revision };
   }
 
-  #entries(kvs: readonly WireEntry[]): Entry[] {
+  #toEntries(kvs: readonly WireEntry[]): Entry[] {
     return kvs.map((kv) => toEntry(kv, this.#keyspace.prefixBytes));
   }
 
-  #txn(when: readonly Condition[], then: readonly Operation[], otherwise: readonly Operation[]): StoreTxn {
+  #toTxnRequest(when: readonly Condition[], then: readonly Operation[], otherwise: readonly Operation[]): StoreTxn {
     return {
       type: 'txn',
-      compare: when.flatMap(comparisonsOf).map((comparison) => this.#comparison(comparison)),
-      success: then.map((operation) => this.#operation(operation as Step)),
-      failure: otherwise.map((operation) => this.#operation(operation as Step)),
+      compare: when.flatMap(comparisonsOf).map((comparison) => this.#toStoreComparison(comparison)),
+      success: then.map((operation) => this.#toRequest(operation as Step)),
+      failure: otherwise.map((operation) => this.#toRequest(operation as Step)),
     };
   }
 
-  #operation(step: Step): StoreRequest {
+  #toRequest(step: Step): StoreRequest {
     if (step.type === 'put') {
       const { key, value, lease } = step;
       return { type: 'put', key: this.#keyspace.key(key), value, lease };
     }
-    if (step.type === 'txn') return this.#txn(step.when, step.success, step.failure);
+    if (step.type === 'txn') return this.#toTxnRequest(step.when, step.success, step.failure);
     if (step.type === 'delete') return { type: 'deleteRange', ...this.#keyspace.range(step.span) };
     return { type: 'range', ...this.#keyspace.range(step.span), ...step.limits };
   }
 
-  #comparison({ span, result, target, value }: Comparison): StoreComparison {
+  #toStoreComparison({ span, result, target, value }: Comparison): StoreComparison {
     return { ...this.#keyspace.range(span), result, target, value };
   }
 }

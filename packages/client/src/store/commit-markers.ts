@@ -30,9 +30,9 @@ interface Marker {
 export class CommitMarkers {
   readonly #store: BasicStore;
   readonly #random: () => number;
-  readonly #free: Marker[] = [];
+  readonly #freeMarkers: Marker[] = [];
   #lease: Promise<Lease> | null = null;
-  #created = 0;
+  #createdCount = 0;
 
   constructor(store: BasicStore, random: () => number) {
     this.#store = store;
@@ -63,10 +63,10 @@ export class CommitMarkers {
         requestOptions(),
       );
       // Somebody may have deleted the marker, for example together with all other keys.
-      const found = result.read[0]?.entries[0]?.revision ?? 0;
-      if (!result.succeeded && found !== marker.revision) return null;
+      const current = result.read[0]?.entries[0]?.revision ?? 0;
+      if (!result.succeeded && current !== marker.revision) return null;
       if (result.succeeded) marker.revision = result.revision;
-      this.#free.push(marker);
+      this.#freeMarkers.push(marker);
       return result;
     } catch (error) {
       if (error instanceof ClientError && error.code === 'LeaseLost') {
@@ -78,21 +78,21 @@ export class CommitMarkers {
         if (!marker.isInDoubt) throw error;
         return (await this.#resolveOutcome(marker, id, requestOptions, error)) ? { succeeded: true } : null;
       } finally {
-        this.#free.push(marker);
+        this.#freeMarkers.push(marker);
       }
     }
   }
 
   /** Reuses a free marker if possible, because each is a key that stays until this client closes. */
   async #acquire(lease: Lease, requestOptions: () => RequestOptions): Promise<Marker> {
-    for (let marker = this.#free.pop(); marker !== undefined; marker = this.#free.pop()) {
+    for (let marker = this.#freeMarkers.pop(); marker !== undefined; marker = this.#freeMarkers.pop()) {
       if (marker.lease !== lease) continue;
       if (marker.isInDoubt) await this.#resolveOutcome(marker, '', requestOptions, null).catch(() => undefined);
       if (!marker.isInDoubt) return marker;
-      this.#free.unshift(marker);
+      this.#freeMarkers.unshift(marker);
       break;
     }
-    const name = `${PREFIX}${lease.id.toString(16)}/${++this.#created}`;
+    const name = `${PREFIX}${lease.id.toString(16)}/${++this.#createdCount}`;
     return { name, lease, revision: 0, isInDoubt: false };
   }
 
@@ -113,12 +113,12 @@ export class CommitMarkers {
         if (isUnknown(error)) continue;
         throw lostResponseError;
       }
-      const found = result.read[0]?.entries[0];
-      marker.revision = result.succeeded ? result.revision : (found?.revision ?? 0);
+      const current = result.read[0]?.entries[0];
+      marker.revision = result.succeeded ? result.revision : (current?.revision ?? 0);
       marker.isInDoubt = false;
       // The marker disappeared with its lease.
-      if (!result.succeeded && found === undefined) throw lostResponseError;
-      return found?.text === id;
+      if (!result.succeeded && current === undefined) throw lostResponseError;
+      return current?.text === id;
     }
   }
 

@@ -26,10 +26,10 @@ export class Keyspace {
 
   key(key: Uint8Array): Uint8Array {
     if (this.#prefix.length === 0) return key;
-    const whole = new Uint8Array(this.#prefix.length + key.length);
-    whole.set(this.#prefix);
-    whole.set(key, this.#prefix.length);
-    return whole;
+    const prefixed = new Uint8Array(this.#prefix.length + key.length);
+    prefixed.set(this.#prefix);
+    prefixed.set(key, this.#prefix.length);
+    return prefixed;
   }
 
   range({ from, to }: KeySpan): KeyRange {

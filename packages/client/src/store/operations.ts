@@ -156,34 +156,34 @@ export function put(name: Bytes, value: Bytes, options?: { readonly lease?: Leas
   return step;
 }
 
-export function get(which: Bytes | Span): Operation {
-  const step: Step = { operation: true, type: 'get', span: spanOf(which) };
+export function get(keyOrSpan: Bytes | Span): Operation {
+  const step: Step = { operation: true, type: 'get', span: spanOf(keyOrSpan) };
   return step;
 }
 
-export function del(which: Bytes | Span): Operation {
-  const step: Step = { operation: true, type: 'delete', span: spanOf(which) };
+export function del(keyOrSpan: Bytes | Span): Operation {
+  const step: Step = { operation: true, type: 'delete', span: spanOf(keyOrSpan) };
   return step;
 }
 
-export function spanOf(which: Bytes | Span): KeySpan {
-  if (typeof which === 'string' || which instanceof Uint8Array) return { from: keyBytes(which), to: null };
-  if (typeof which !== 'object' || which === null || !('prefix' in which || 'from' in which)) {
+export function spanOf(keyOrSpan: Bytes | Span): KeySpan {
+  if (typeof keyOrSpan === 'string' || keyOrSpan instanceof Uint8Array) return { from: keyBytes(keyOrSpan), to: null };
+  if (typeof keyOrSpan !== 'object' || keyOrSpan === null || !('prefix' in keyOrSpan || 'from' in keyOrSpan)) {
     throw wrongArgument(
       'The key',
-      which,
+      keyOrSpan,
       'a string, a Uint8Array, { prefix } or { from, to }',
       "range({ prefix: 'users/' })",
     );
   }
-  if ('prefix' in which) {
-    const from = bytes(which.prefix);
+  if ('prefix' in keyOrSpan) {
+    const from = bytes(keyOrSpan.prefix);
     return { from, to: afterPrefix(from) };
   }
   // `afterPrefix` returns empty bytes for an unbounded range. An empty string is more likely an unset variable.
-  if (which.to === '')
+  if (keyOrSpan.to === '')
     throw misused('The end of a span is an empty string. Omit `to` to select all keys from `from` on.');
-  return { from: bytes(which.from), to: which.to === undefined ? ALL : bytes(which.to) };
+  return { from: bytes(keyOrSpan.from), to: keyOrSpan.to === undefined ? ALL : bytes(keyOrSpan.to) };
 }
 
 /** Returns the first key after `key`. */

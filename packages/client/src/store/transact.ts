@@ -38,27 +38,27 @@ export async function transact<T>(
   const { signal, timeout = TIMEOUT_MS, once = false } = options;
   const limitMs = milliseconds(timeout, 'The option timeout of transact');
   const startedAt = new Moment(clock);
-  const leftMs = (): number => Math.max(0, limitMs - startedAt.elapsedMs());
+  const remainingMs = (): number => Math.max(0, limitMs - startedAt.elapsedMs());
   const backoff = new Backoff(clock, BACKOFF);
   let slowestMs = 0;
   for (let attempts = 0; ; attempts++) {
     if (signal?.aborted) throw abortError(signal);
-    const attempt = new Attempt(store, () => ({ signal, timeout: leftMs() }));
+    const attempt = new Attempt(store, () => ({ signal, timeout: remainingMs() }));
     // With `once`, half of the remaining time is reserved for resolving an unknown outcome.
-    const requestOptions = (): RequestOptions => ({ signal, timeout: once ? leftMs() / 2 : leftMs() });
-    const startedMs = leftMs();
+    const requestOptions = (): RequestOptions => ({ signal, timeout: once ? remainingMs() / 2 : remainingMs() });
+    const startedMs = remainingMs();
     try {
       const outcome = await attempt.run(work);
       if (outcome !== null && (await attempt.commit(requestOptions, once ? markers : null))) return outcome.result;
     } catch (error) {
-      const isTimeout = error instanceof ClientError && error.code === 'Timeout' && leftMs() === 0;
+      const isTimeout = error instanceof ClientError && error.code === 'Timeout' && remainingMs() === 0;
       if (!isTimeout) throw error;
       throw attempts > 0 && error.outcome === 'notApplied' ? conflictError(limitMs) : timeoutError(limitMs, error);
     }
-    slowestMs = Math.max(slowestMs, startedMs - leftMs());
+    slowestMs = Math.max(slowestMs, startedMs - remainingMs());
     const waitMs = backoff.nextDelayMs();
     // Give up early, because an attempt that times out during its commit has an unknown outcome.
-    if (waitMs + slowestMs >= leftMs()) throw conflictError(limitMs);
+    if (waitMs + slowestMs >= remainingMs()) throw conflictError(limitMs);
     await clock.sleep(waitMs, signal);
   }
 }
@@ -249,6 +249,6 @@ export function spanContains({ from, to }: KeySpan, key: Uint8Array): boolean {
 
 /** `Buffer.compare` is missing in browsers. */
 function compareBytes(a: Uint8Array, b: Uint8Array): number {
-  const at = a.findIndex((byte, index) => byte !== b[index]);
-  return at < 0 || at >= b.length ? a.length - b.length : (a[at] as number) - (b[at] as number);
+  const mismatchIndex = a.findIndex((byte, index) => byte !== b[index]);
+  return mismatchIndex < 0 || mismatchIndex >= b.length ? a.length - b.length : (a[mismatchIndex] as number) - (b[mismatchIndex] as number);
 }

@@ -30,11 +30,11 @@ export const systemClock: Clock = {
         signal?.removeEventListener('abort', wake);
         resolve();
       };
-      let leftMs = Math.max(0, ms);
+      let remainingMs = Math.max(0, ms);
       const wait = (): ReturnType<typeof setTimeout> => {
-        const partMs = Math.min(leftMs, MAX_TIMER_MS);
-        leftMs -= partMs;
-        const next = setTimeout(leftMs > 0 ? () => (timer = wait()) : wake, partMs);
+        const partMs = Math.min(remainingMs, MAX_TIMER_MS);
+        remainingMs -= partMs;
+        const next = setTimeout(remainingMs > 0 ? () => (timer = wait()) : wake, partMs);
         if (isBackground) next.unref();
         return next;
       };

@@ -13,10 +13,10 @@ export class LinkedController extends AbortController {
 
   constructor(...signals: readonly (AbortSignal | undefined)[]) {
     super();
-    const given = signals.filter((signal) => signal !== undefined);
-    const aborted = given.find((signal) => signal.aborted);
+    const definedSignals = signals.filter((signal) => signal !== undefined);
+    const aborted = definedSignals.find((signal) => signal.aborted);
     if (aborted !== undefined) this.abort(aborted.reason);
-    this.#links = aborted === undefined ? given.map(getFollowers) : [];
+    this.#links = aborted === undefined ? definedSignals.map(getFollowers) : [];
     for (const link of this.#links) link.add(this);
   }
 
@@ -48,7 +48,7 @@ class Followers {
 }
 
 function getFollowers(signal: AbortSignal): Followers {
-  const known = followers.get(signal) ?? new Followers(signal);
-  followers.set(signal, known);
-  return known;
+  const signalFollowers = followers.get(signal) ?? new Followers(signal);
+  followers.set(signal, signalFollowers);
+  return signalFollowers;
 }

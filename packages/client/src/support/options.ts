@@ -107,17 +107,17 @@ export function checkOptions<Options extends object>(
     throw misused(`The options of ${call} are ${typeOf(options)}. Pass an object such as { ${allowed.join(', ')} }.`);
   }
   let resolved = options;
-  for (const [given, value] of Object.entries(options)) {
-    const name = ALIASES.get(given) ?? given;
+  for (const [passedName, value] of Object.entries(options)) {
+    const name = ALIASES.get(passedName) ?? passedName;
     if (!allowed.includes(name)) {
       const hint = allowed.length === 0 ? 'It takes no options.' : `Its options are ${allowed.join(', ')}.`;
-      throw misused(`${call} has no option "${given}". ${hint}`);
+      throw misused(`${call} has no option "${passedName}". ${hint}`);
     }
     if (value === undefined) continue;
-    (callChecks?.[name] ?? OPTIONS[name as OptionName])(value, `The option ${given} of ${call}`);
-    if (name === given) continue;
+    (callChecks?.[name] ?? OPTIONS[name as OptionName])(value, `The option ${passedName} of ${call}`);
+    if (name === passedName) continue;
     if (Reflect.get(options, name) !== undefined) {
-      throw misused(`${call} got both ${name} and its deprecated alias ${given}. Remove ${given}.`);
+      throw misused(`${call} got both ${name} and its deprecated alias ${passedName}. Remove ${passedName}.`);
     }
     resolved = { ...resolved, [name]: value };
   }

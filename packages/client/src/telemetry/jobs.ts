@@ -46,7 +46,7 @@ export async function inJobSpan(
 ): Promise<void> {
   const { trace: tracers } = openTelemetry();
   if (tracers === undefined) return run();
-  const added = trace === undefined ? null : parseTraceparent(trace);
+  const producerContext = trace === undefined ? null : parseTraceparent(trace);
   const span = tracers.getTracer('@polder/client').startSpan(`process ${queue}`, {
     kind: CONSUMER,
     // A worker runs for days. If jobs were children of the span that started it, they would all share one trace.
@@ -56,7 +56,7 @@ export async function inJobSpan(
       'messaging.operation.type': 'process',
       'messaging.message.id': id,
     },
-    links: added === null ? [] : [{ context: added }],
+    links: producerContext === null ? [] : [{ context: producerContext }],
   });
   return runAndEnd(span, run, errorTypeName);
 }
@@ -93,16 +93,16 @@ function errorTypeName(error: unknown): string {
 }
 
 function getHistograms(metrics: MeterProvider): { readonly took: Histogram; readonly waited: Histogram } {
-  const known = histograms.get(metrics);
-  if (known !== undefined) return known;
+  const cached = histograms.get(metrics);
+  if (cached !== undefined) return cached;
   const create = (name: string, description: string): Histogram =>
     metrics
       .getMeter('@polder/client')
       .createHistogram(name, { unit: 's', description, advice: { explicitBucketBoundaries: BUCKETS_SECONDS } });
-  const both = {
+  const created = {
     took: create('messaging.process.duration', 'How long the attempts of jobs take.'),
     waited: create('polder.job.wait.duration', 'How long jobs that could begin wait for a worker.'),
   };
-  histograms.set(metrics, both);
-  return both;
+  histograms.set(metrics, created);
+  return created;
 }
