@@ -9,16 +9,16 @@ const LONG_TIMEOUT = { timeout: '60s' };
 const KEY = { key: Buffer.from('a') };
 
 it('uses only the given addresses, and fails immediately when no member is reachable', async () => {
-  const [given, listed] = [await ScriptedServer.start(), await ScriptedServer.start()];
-  given.addresses = [`http://${listed.address}`];
-  const client = new EtcdClient([given.address], { waitForReady: false });
+  const [configuredServer, advertisedServer] = [await ScriptedServer.start(), await ScriptedServer.start()];
+  configuredServer.addresses = [`http://${advertisedServer.address}`];
+  const client = new EtcdClient([configuredServer.address], { waitForReady: false });
   expect(await client.call('read', 'range', KEY, LONG_TIMEOUT)).toMatchObject({ kvs: [], header: { revision: 10n } });
-  await given.close();
+  await configuredServer.close();
   const error = await failureOf(client.call('write', 'put', KEY, LONG_TIMEOUT));
   expect(error).toMatchObject({ code: 'NoAnswer', outcome: 'notApplied' });
-  expect(listed.connections).toBe(0);
+  expect(advertisedServer.connections).toBe(0);
   client.close();
-  await listed.close();
+  await advertisedServer.close();
 });
 
 it('serves stale reads from a member without a leader', async () => {

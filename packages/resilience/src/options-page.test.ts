@@ -72,13 +72,13 @@ function extractDescription(source: string, name: string): string {
 
 test.each(POLICIES)('the doc comments of %s cover every option and its default', (_, file, declaration, defaults) => {
   const options = parseOptions(text(`packages/resilience/src/${file}.ts`), declaration);
-  const known = Object.keys(defaults).filter((name) => declaration !== 'VotingOptions' || !(name in BREAKER_DEFAULTS));
+  const optionNames = Object.keys(defaults).filter((name) => declaration !== 'VotingOptions' || !(name in BREAKER_DEFAULTS));
   expect(
     options
       .map(({ name }) => name)
       .filter((name) => name !== 'runtime')
       .toSorted(),
-  ).toEqual(known.toSorted());
+  ).toEqual(optionNames.toSorted());
   for (const [name, value] of Object.entries(defaults)) {
     const option = options.find((each) => each.name === name);
     if (value !== undefined && option !== undefined)

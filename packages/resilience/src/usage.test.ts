@@ -24,9 +24,9 @@ const FUNCTIONS = Object.keys(ENTRY_POINTS).filter(
 );
 const MISCONFIGURED = { code: 'MISCONFIGURED', message: expect.stringMatching(/Usage: |\. (Use|Set|Pass) /) };
 
-function call(name: string, ...given: unknown[]): unknown {
+function call(name: string, ...args: unknown[]): unknown {
   const entry = ENTRY_POINTS[name] as () => unknown;
-  return /^[A-Z]/.test(name) ? Reflect.construct(entry, given) : Reflect.apply(entry, undefined, given);
+  return /^[A-Z]/.test(name) ? Reflect.construct(entry, args) : Reflect.apply(entry, undefined, args);
 }
 
 test.each(FUNCTIONS)('%s rejects invalid arguments with a usage hint', (name) => {

@@ -46,12 +46,12 @@ async function startBackend(code = status.OK): Promise<Backend> {
     say,
     follow: (call: { write(bytes: Buffer): void }) => call.write(Buffer.from('begin')),
   });
-  const bound = await new Promise<number>((resolve, reject) => {
-    const done = (error: Error | null, found: number) => (error === null ? resolve(found) : reject(error));
+  const boundPort = await new Promise<number>((resolve, reject) => {
+    const done = (error: Error | null, port: number) => (error === null ? resolve(port) : reject(error));
     server.bindAsync('127.0.0.1:0', ServerCredentials.createInsecure(), done);
   });
   cleanups.push(state.stop);
-  return Object.assign(state, { address: `127.0.0.1:${bound}` });
+  return Object.assign(state, { address: `127.0.0.1:${boundPort}` });
 }
 
 function connect(backends: Balancer, idempotent: readonly string[] = []): Client {
@@ -94,9 +94,9 @@ test('an idempotent call is retried once on each other backend, and no other cal
 });
 
 test('calls avoid a backend that fails, and one that cannot be reached', async () => {
-  const [good, bad, gone] = [await startBackend(), await startBackend(status.INTERNAL), await startBackend()];
-  gone.stop();
-  const client = connect(balancer([good.address, bad.address, gone.address]));
+  const [good, bad, stopped] = [await startBackend(), await startBackend(status.INTERNAL), await startBackend()];
+  stopped.stop();
+  const client = connect(balancer([good.address, bad.address, stopped.address]));
   for (let call = 0; call < 100; call++) await say(client);
   expect(bad.calls).toBeLessThan(10);
   expect(good.calls).toBe(100 - bad.calls);

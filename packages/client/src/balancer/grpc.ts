@@ -110,8 +110,8 @@ class BackendsResolver implements experimental.Resolver {
       retryThrottling: THROTTLING,
     };
     const attributes = { [experimental.CHANNEL_ARGS_CONFIG_SELECTOR_KEY]: this.#selector };
-    const found = experimental.statusOrFromValue(endpoints);
-    this.#listener(found, attributes, experimental.statusOrFromValue(service), '');
+    const endpointsResult = experimental.statusOrFromValue(endpoints);
+    this.#listener(endpointsResult, attributes, experimental.statusOrFromValue(service), '');
   }
 
   #fail(error: unknown): void {
@@ -207,15 +207,15 @@ class BackendsPolicy implements experimental.LoadBalancer {
   }
 
   updateAddressList(
-    found: Addresses,
+    endpointsResult: Addresses,
     config: experimental.TypedLoadBalancingConfig,
     options: Record<string, unknown>,
     note: string,
   ): boolean {
     if (!(config instanceof PolicyConfig)) return false;
     this.#backends = config.backends;
-    if (!found.ok) {
-      this.#lastError = found.error.details;
+    if (!endpointsResult.ok) {
+      this.#lastError = endpointsResult.error.details;
       this.#updateChannelState();
       return true;
     }

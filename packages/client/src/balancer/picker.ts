@@ -62,7 +62,7 @@ class DecayingAverage {
   #atMs = 0;
 
   add(now: number, value: number): void {
-    const decay = this.#decay(now);
+    const decay = this.#decayFactor(now);
     this.#sum = this.#sum * decay + value;
     this.#weight = this.#weight * decay + 1;
     this.#atMs = now;
@@ -70,11 +70,11 @@ class DecayingAverage {
 
   /** Returns the average. `prior` counts as one recent sample, so the average decays toward it as the samples age. */
   at(now: number, prior: number): number {
-    const decay = this.#decay(now);
+    const decay = this.#decayFactor(now);
     return (this.#sum * decay + prior) / (this.#weight * decay + 1);
   }
 
-  #decay(now: number): number {
+  #decayFactor(now: number): number {
     return Math.exp((this.#atMs - now) / DECAY_MS);
   }
 }
@@ -100,8 +100,8 @@ class Backend {
 
   /** Returns the backend's weight during slow start, relative to an established backend. */
   weight(now: number): number {
-    const started = Math.min(1, Math.max(0, (now - this.joinedMs) / SLOW_START_MS));
-    return INITIAL_WEIGHT + (1 - INITIAL_WEIGHT) * started;
+    const rampProgress = Math.min(1, Math.max(0, (now - this.joinedMs) / SLOW_START_MS));
+    return INITIAL_WEIGHT + (1 - INITIAL_WEIGHT) * rampProgress;
   }
 
   latencyMs(now: number, averageMs: number): number {
@@ -132,9 +132,9 @@ export class Picker {
   /** Replaces the list. Backends that stay keep their statistics; new ones start slowly, except in the first list. */
   set(addresses: Iterable<string>): void {
     const now = this.#platform.now();
-    const known = new Map(this.#backends.map((backend) => [backend.address, backend]));
-    const joinedMs = known.size === 0 ? -Infinity : now;
-    this.#backends = Array.from(new Set(addresses), (address) => known.get(address) ?? new Backend(address, joinedMs));
+    const existing = new Map(this.#backends.map((backend) => [backend.address, backend]));
+    const joinedMs = existing.size === 0 ? -Infinity : now;
+    this.#backends = Array.from(new Set(addresses), (address) => existing.get(address) ?? new Backend(address, joinedMs));
     // The limit on ejections also applies after the list has shrunk.
     const ejected = this.#ejectedBackends(now).sort((left, right) => left.ejectedAtMs - right.ejectedAtMs);
     for (const backend of ejected.slice(0, Math.max(0, ejected.length - this.#maxEjected()))) reinstateAt(backend, now);

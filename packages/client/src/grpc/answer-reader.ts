@@ -16,7 +16,7 @@ export class ResponseReader {
   /** The buffer of a partially received message. */
   #message: Uint8Array | null = null;
   #receivedBytes = 0;
-  #decode: ((arrived: number) => void) | null = null;
+  #decode: ((receivedBytes: number) => void) | null = null;
   /** The complete message, or null until it has arrived. */
   answer: Uint8Array | null = null;
 

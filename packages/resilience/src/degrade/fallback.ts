@@ -17,14 +17,14 @@ export const FALLBACK_DEFAULTS = { on: undefined } as const;
 export class Fallback<T> extends Policy<T> {
   readonly #substitute: (outcome: Outcome<unknown>) => T | PromiseLike<T>;
   readonly #on: OutcomePredicate | undefined;
-  #used = 0;
+  #useCount = 0;
 
   constructor(substitute: (outcome: Outcome<unknown>) => T | PromiseLike<T>, options: FallbackOptions = {}) {
     if (typeof substitute !== 'function') {
       throw misconfigured(`Invalid fallback: ${formatValue(substitute)}. Use a function, as in fallback(() => value).`);
     }
-    const { on, ...own } = withDefaults('fallback', options, FALLBACK_DEFAULTS);
-    super('fallback', own);
+    const { on, ...policyOptions } = withDefaults('fallback', options, FALLBACK_DEFAULTS);
+    super('fallback', policyOptions);
     this.#substitute = substitute;
     this.#on = checkSyncCallback(on, 'on');
   }
@@ -36,11 +36,11 @@ export class Fallback<T> extends Policy<T> {
   }
 
   override inspect(): Readonly<Record<string, unknown>> {
-    return { used: this.#used };
+    return { used: this.#useCount };
   }
 
   #degrade(outcome: Outcome<unknown>): unknown {
-    this.#used++;
+    this.#useCount++;
     return this.#substitute(outcome);
   }
 }

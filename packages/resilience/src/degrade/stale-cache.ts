@@ -33,11 +33,11 @@ export class StaleCache extends Policy<never, 'key'> {
   readonly #on: OutcomePredicate | undefined;
   /** The entries, in insertion order. */
   readonly #entries = new Map<string, Entry>();
-  #used = 0;
+  #hitCount = 0;
 
   constructor(options: StaleCacheOptions = {}) {
-    const { maxAge, maxEntries, on, ...own } = withDefaults('staleCache', options, STALE_CACHE_DEFAULTS);
-    super('stale-cache', own);
+    const { maxAge, maxEntries, on, ...policyOptions } = withDefaults('staleCache', options, STALE_CACHE_DEFAULTS);
+    super('stale-cache', policyOptions);
     this.#maxAgeMs = positiveDurationMs(maxAge, 'maxAge');
     this.#maxEntries = checkInteger(maxEntries, 'maxEntries', 1);
     this.#on = checkSyncCallback(on, 'on');
@@ -49,7 +49,7 @@ export class StaleCache extends Policy<never, 'key'> {
   }
 
   override inspect(): Readonly<Record<string, unknown>> {
-    return { entries: this.#entries.size, used: this.#used };
+    return { entries: this.#entries.size, used: this.#hitCount };
   }
 
   /** @internal Caches the outcome if it is a success. */
@@ -93,7 +93,7 @@ export class StaleCache extends Policy<never, 'key'> {
       this.#entries.delete(key);
       return undefined;
     }
-    this.#used++;
+    this.#hitCount++;
     return entry;
   }
 }

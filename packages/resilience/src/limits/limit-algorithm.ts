@@ -28,8 +28,8 @@ interface DeprecatedLimitBounds {
   readonly most: number;
 }
 
-function checkBounds(given: LimitBounds | DeprecatedLimitBounds, className: string): LimitBounds {
-  const bounds = resolveAliases(given) as LimitBounds;
+function checkBounds(options: LimitBounds | DeprecatedLimitBounds, className: string): LimitBounds {
+  const bounds = resolveAliases(options) as LimitBounds;
   checkUsage(areNonNegative(bounds?.initial, bounds?.min, bounds?.max), `new ${className}({ initial, min, max })`);
   return bounds;
 }

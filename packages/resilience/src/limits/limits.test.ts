@@ -35,7 +35,7 @@ describe('a rate limit', () => {
       for (let call = 0; call < calls; call++) if ((await quota.tryRun(() => 1)).ok) passed.push(second);
       await clock.advance(1_000);
     }
-    const countsPerMinute = passed.map((from) => passed.filter((at) => at >= from && at < from + 60).length);
+    const countsPerMinute = passed.map((from) => passed.filter((timeMs) => timeMs >= from && timeMs < from + 60).length);
     expect(Math.max(...countsPerMinute)).toBe(15);
   });
 
@@ -84,12 +84,12 @@ describe('a rate limit', () => {
   test('queues calls in order, for at most waitFor', async () => {
     const clock = new VirtualPlatform();
     const limit = rateLimit({ permits: 1, per: '1s', waitFor: '2s', runtime: clock.runtime });
-    const at: number[] = [];
-    const calls = Array.from({ length: 4 }, () => watch(limit.run(() => at.push(clock.now()))));
+    const startTimes: number[] = [];
+    const calls = Array.from({ length: 4 }, () => watch(limit.run(() => startTimes.push(clock.now()))));
     await clock.settle();
     expect(calls[3]).toMatchObject({ state: 'failed', error: { code: 'RATE_LIMITED', retryAfterMs: 3_000 } });
     await clock.advance(10_000);
-    expect(at).toEqual([0, 1_000, 2_000]);
+    expect(startTimes).toEqual([0, 1_000, 2_000]);
   });
 
   test('P21: an aborted wait rejects immediately and releases its token', async () => {

@@ -35,8 +35,8 @@ export class RateLimit extends Policy {
   readonly #waitForMs: number;
 
   constructor(options: RateLimitOptions) {
-    const { permits, per, burst, waitFor, ...own } = withDefaults('rateLimit', options, RATE_LIMIT_DEFAULTS);
-    super('rate-limit', own);
+    const { permits, per, burst, waitFor, ...policyOptions } = withDefaults('rateLimit', options, RATE_LIMIT_DEFAULTS);
+    super('rate-limit', policyOptions);
     this.core = createCore(permits, per, burst);
     this.#waitForMs = durationMs(waitFor, 'waitFor');
   }

@@ -26,8 +26,8 @@ export class Throttle extends Policy {
   readonly #on: OutcomePredicate | undefined;
 
   constructor(options: ThrottleOptions = {}) {
-    const { ratio, window, on, ...own } = withDefaults('throttle', options, THROTTLE_DEFAULTS);
-    super('throttle', own);
+    const { ratio, window, on, ...policyOptions } = withDefaults('throttle', options, THROTTLE_DEFAULTS);
+    super('throttle', policyOptions);
     this.core = new ThrottleCore(checkRange(ratio, 'ratio', 1, 1_000), positiveDurationMs(window, 'window'));
     this.#on = checkSyncCallback(on, 'on');
   }

@@ -397,9 +397,9 @@ export class Call {
 
 /** Returns the caller's signal and that of the enclosing call. */
 function getCallerSignals({ signal, parent }: RunOptions): readonly AbortSignal[] {
-  const outer = parent?.signal;
+  const parentSignal = parent?.signal;
   // JavaScript callers may pass null, which `fetch` also accepts.
-  const own = signal ?? outer;
-  if (own === undefined) return NO_SIGNALS;
-  return outer === undefined || outer === own ? [own] : [own, outer];
+  const primary = signal ?? parentSignal;
+  if (primary === undefined) return NO_SIGNALS;
+  return parentSignal === undefined || parentSignal === primary ? [primary] : [primary, parentSignal];
 }

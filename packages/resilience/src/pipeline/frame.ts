@@ -58,24 +58,24 @@ export class Frame {
     this.#fastPaths = parts.stages.map((stage) => stage.fastPath ?? new FastPath());
     this.#permitFastPath = permitStages[0]?.fastPath ?? null;
     this.#permitDepth = permitStages[0] === undefined ? -1 : parts.stages.indexOf(permitStages[0]);
-    const slow = parts.stages.filter((stage) => stage.fastPath === null);
-    const allFast = slow.length === 0 && permitStages.length <= 1;
+    const slowStages = parts.stages.filter((stage) => stage.fastPath === null);
+    const allFast = slowStages.length === 0 && permitStages.length <= 1;
     this.#hasFastPath = allFast && parts.within === null && parts.outermost;
     this.#outermost = parts.outermost;
     this.#within = parts.within;
   }
 
   /** With `throws`, resolves with the value or rejects. Otherwise resolves with an `Outcome`. */
-  run(work: Work<unknown>, given: CallOptions | null | undefined, throws: boolean): Promise<unknown> {
+  run(work: Work<unknown>, callerOptions: CallOptions | null | undefined, throws: boolean): Promise<unknown> {
     // JavaScript callers may pass null.
-    const options = given ?? undefined;
+    const options = callerOptions ?? undefined;
     const error = this.#outermost ? findUsageError(work, options) : null;
     if (error !== null) return throws ? Promise.reject(error) : Promise.resolve({ ok: false, error });
     if (this.#outermost) this.#reporter.calls++;
     if (options === undefined && this.#hasFastPath) return this.#enterFastPath(work, throws);
     const call = new Call(this.#runtime, this.#reporter, options, throws);
-    const opened = call.open();
-    return this.#traverse(call, work, 0, opened);
+    const isOpen = call.open();
+    return this.#traverse(call, work, 0, isOpen);
   }
 
   #enterFastPath(work: Work<unknown>, throws: boolean): Promise<unknown> {

@@ -124,13 +124,13 @@ function createWork(plan: CallPlan, clock: VirtualPlatform, running: { count: nu
   };
 }
 
-async function runPlans(kinds: readonly (typeof KINDS)[number][], all: readonly CallPlan[]) {
+async function runPlans(kinds: readonly (typeof KINDS)[number][], callPlans: readonly CallPlan[]) {
   const clock = new VirtualPlatform();
   const policies = kinds.map((kind) => createPolicy(kind, clock.runtime));
   const first = policies[0] as AnyPolicy;
   const users = new Pipeline('random', [first, ...policies.slice(1)]);
   const running = { count: 0 };
-  const calls = [...all]
+  const calls = [...callPlans]
     .sort((left, right) => left.atMs - right.atMs)
     .map((plan) => {
       const controller = new AbortController();
@@ -142,9 +142,9 @@ async function runPlans(kinds: readonly (typeof KINDS)[number][], all: readonly 
         const options = { signal: controller.signal, key: plan.key, priority: plan.priority };
         // A call without a signal takes a different code path through the frame.
         const { signal: _, ...withoutSignal } = options;
-        const given = (plan.abortAfterMs !== null ? options : plan.bare ? undefined : withoutSignal) as never;
+        const runOptions = (plan.abortAfterMs !== null ? options : plan.bare ? undefined : withoutSignal) as never;
         const work = createWork(plan, clock, running);
-        seen.call = watch<unknown>(plan.value ? users.tryRun(work, given) : users.run(work, given));
+        seen.call = watch<unknown>(plan.value ? users.tryRun(work, runOptions) : users.run(work, runOptions));
       });
       if (plan.abortAfterMs !== null) {
         const abortMs = plan.atMs + plan.abortAfterMs;
@@ -169,18 +169,18 @@ describe('random pipelines', () => {
       fc.asyncProperty(
         fc.array(fc.constantFrom(...KINDS), { minLength: 1, maxLength: 5 }),
         plans,
-        async (kinds, all) => {
-          const { clock, users, policies, calls, running } = await runPlans(kinds, all);
+        async (kinds, callPlans) => {
+          const { clock, users, policies, calls, running } = await runPlans(kinds, callPlans);
           const endsOnlyOnAbort = (plan: CallPlan) => plan.kind === 'heeds';
           for (const { call, plan } of calls) {
             // Work that ends only on abort can block other calls forever. Without such work, every call must have
             // settled.
-            if (!all.some(endsOnlyOnAbort)) expect(call?.state, JSON.stringify(plan)).not.toBe('pending');
+            if (!callPlans.some(endsOnlyOnAbort)) expect(call?.state, JSON.stringify(plan)).not.toBe('pending');
           }
           const counters = users.counters();
           const pending = calls.filter(({ call }) => call?.state === 'pending').length;
-          expect(counters.calls).toBe(all.length);
-          expect(counters.succeeded + counters.failed).toBe(all.length - pending);
+          expect(counters.calls).toBe(callPlans.length);
+          expect(counters.succeeded + counters.failed).toBe(callPlans.length - pending);
           if (running.count > 0 || pending > 0) return;
           expect(clock.pending, 'alarms').toBe(0);
           for (const policy of policies) {
@@ -200,10 +200,10 @@ describe('random pipelines', () => {
       fc.asyncProperty(
         fc.array(fc.constantFrom(...KINDS), { minLength: 1, maxLength: 4 }),
         plans,
-        async (kinds, all) => {
+        async (kinds, callPlans) => {
           const { calls } = await runPlans(
             kinds,
-            all.map((plan) => ({ ...plan, abortAfterMs: plan.abortAfterMs ?? 40, value: false })),
+            callPlans.map((plan) => ({ ...plan, abortAfterMs: plan.abortAfterMs ?? 40, value: false })),
           );
           for (const seen of calls) {
             expect(seen.call?.state, JSON.stringify(seen.plan)).not.toBe('pending');

@@ -74,8 +74,8 @@ describe('a retry policy', () => {
     const clock = new VirtualPlatform();
     const { runtime } = clock;
     const empty = retryBudget({ burst: 0, ratio: 0 });
-    const given = await retry({ runtime, on: isTransient, budget: empty }).run(() => ({ status: 503 }));
-    expect(given).toEqual({ status: 503 });
+    const result = await retry({ runtime, on: isTransient, budget: empty }).run(() => ({ status: 503 }));
+    expect(result).toEqual({ status: 503 });
   });
 
   test('passes the attempt, the delay and the outcome to onRetry', async () => {
@@ -483,7 +483,7 @@ describe('P18: Retry-After', () => {
   });
 
   const HTTP_DATES = [
-    ['of today', 'Sun, 06 Nov 1994 08:49:37 GMT'],
+    ['of RFC 9110', 'Sun, 06 Nov 1994 08:49:37 GMT'],
     ['of RFC 850', 'Sunday, 06-Nov-94 08:49:37 GMT'],
     ['of asctime', 'Sun Nov  6 08:49:37 1994'],
   ] as const;
@@ -510,9 +510,9 @@ describe('P18: Retry-After', () => {
   });
 
   test('P18: gives up immediately instead of sleeping past its deadline or an outer timeout', async () => {
-    const own = await runFailingWork(refusedError, { deadline: '3s', baseDelay: '1s', maxRetries: 10 }, 1_000);
-    expect(own.times).toEqual([0, 1_000]);
-    expect(own.call.state).toBe('failed');
+    const ownDeadline = await runFailingWork(refusedError, { deadline: '3s', baseDelay: '1s', maxRetries: 10 }, 1_000);
+    expect(ownDeadline.times).toEqual([0, 1_000]);
+    expect(ownDeadline.call.state).toBe('failed');
 
     const clock = new VirtualPlatform();
     const { runtime } = clock;
@@ -553,7 +553,7 @@ describe('P19, S13: backoff', () => {
     await clock.advance(10_000);
     const perTenth = Array.from(
       { length: 10 },
-      (_, tenth) => retryTimes.filter((at) => Math.floor(at / 100) === tenth).length,
+      (_, tenth) => retryTimes.filter((timeMs) => Math.floor(timeMs / 100) === tenth).length,
     );
     expect(retryTimes).toHaveLength(100);
     expect(Math.max(...perTenth)).toBeLessThanOrEqual(25);

@@ -121,21 +121,21 @@ export class Retry extends Policy {
   readonly #listeners = new Listeners<RetryEvent>();
 
   constructor(options: RetryOptions = {}) {
-    const given = withDefaults('retry', options, RETRY_DEFAULTS);
-    const { budget, deadline, maxRetryAfter } = given;
-    for (const option of ['on', 'retryAfter'] as const) checkSyncCallback(given[option], option);
-    for (const option of ['onRetry', 'beforeRetry'] as const) checkCallback(given[option], option);
-    for (const option of ['idempotent', 'nested'] as const) checkOneOf(given[option] ?? false, option, [true, false]);
+    const resolved = withDefaults('retry', options, RETRY_DEFAULTS);
+    const { budget, deadline, maxRetryAfter } = resolved;
+    for (const option of ['on', 'retryAfter'] as const) checkSyncCallback(resolved[option], option);
+    for (const option of ['onRetry', 'beforeRetry'] as const) checkCallback(resolved[option], option);
+    for (const option of ['idempotent', 'nested'] as const) checkOneOf(resolved[option] ?? false, option, [true, false]);
     if (budget !== undefined && budget !== null) checkMethods(budget, 'budget', ['deposit', 'tryWithdraw']);
-    super('retry', given);
-    const maxMs = durationMs(given.maxDelay, 'maxDelay');
-    this.options = given;
+    super('retry', resolved);
+    const maxMs = durationMs(resolved.maxDelay, 'maxDelay');
+    this.options = resolved;
     this.core = new RetryCore({
-      maxRetries: checkInteger(given.maxRetries, 'maxRetries', 0),
+      maxRetries: checkInteger(resolved.maxRetries, 'maxRetries', 0),
       backoff: {
-        growth: checkOneOf(given.growth, 'growth', GROWTHS),
-        jitter: checkOneOf(given.jitter, 'jitter', JITTERS),
-        baseMs: Math.min(maxMs, durationMs(given.baseDelay, 'baseDelay')),
+        growth: checkOneOf(resolved.growth, 'growth', GROWTHS),
+        jitter: checkOneOf(resolved.jitter, 'jitter', JITTERS),
+        baseMs: Math.min(maxMs, durationMs(resolved.baseDelay, 'baseDelay')),
         maxMs,
       },
       maxRetryAfterMs: maxRetryAfter === undefined ? maxMs : durationMs(maxRetryAfter, 'maxRetryAfter'),
@@ -143,7 +143,7 @@ export class Retry extends Policy {
       budget: budget === undefined ? new RetryBudget() : budget,
     });
     observeRedirects();
-    if (given.onRetry !== undefined) this.#listeners.subscribe(given.onRetry);
+    if (resolved.onRetry !== undefined) this.#listeners.subscribe(resolved.onRetry);
   }
 
   /** @internal */
@@ -271,9 +271,9 @@ class RetryStage implements Stage {
   #getOrCreateState(call: Call): RetryState {
     const existing = call.stageState[this.#depth] as RetryState | undefined;
     if (existing !== undefined) return existing;
-    const fresh = createState(Infinity);
-    call.stageState[this.#depth] = fresh;
-    return fresh;
+    const state = createState(Infinity);
+    call.stageState[this.#depth] = state;
+    return state;
   }
 }
 

@@ -30,10 +30,10 @@ const MEMBERS = [...STRING_MEMBERS, 'headers', 'body', 'keepalive', 'signal', 'w
  * Copies the arguments of a `fetch` call, except the `ignored` members of `init`. Like `fetch`, it fails with a
  * `TypeError` if an argument cannot be converted.
  */
-export function copyFetchArguments(input: unknown, given?: unknown, ignored: readonly string[] = []): FetchArguments {
+export function copyFetchArguments(input: unknown, callerInit?: unknown, ignored: readonly string[] = []): FetchArguments {
   const original = getStringTag(input) === 'Request' ? (input as Request) : null;
   const target = original ?? (getStringTag(input) === 'URL' ? construct<URL>(input, input) : `${input as string}`);
-  const { signal = original?.signal, ...init } = copyInit(given, ignored);
+  const { signal = original?.signal, ...init } = copyInit(callerInit, ignored);
   if (signal !== undefined && signal !== null && typeof (signal as Fields)['addEventListener'] !== 'function') {
     throw createTypeError(`Invalid value for signal: ${formatValue(signal)}. Use an AbortSignal, such as controller.signal.`);
   }
@@ -43,7 +43,7 @@ export function copyFetchArguments(input: unknown, given?: unknown, ignored: rea
   if (original !== null) {
     // Passing any `init` member resets the referrer, and each attempt passes a signal, so the referrer is kept
     // explicitly.
-    if (MEMBERS.every((name) => (given as Fields | null | undefined)?.[name] === undefined)) {
+    if (MEMBERS.every((name) => (callerInit as Fields | null | undefined)?.[name] === undefined)) {
       const { referrer, referrerPolicy } =
         original instanceof Request && !usesOwnBody ? new Request(original) : (request as Request);
       Object.assign(init, { referrer, referrerPolicy });
@@ -61,15 +61,15 @@ export function copyFetchArguments(input: unknown, given?: unknown, ignored: rea
 }
 
 /** Copies `init`, including non-standard members for other implementations, such as node-fetch's `agent`. */
-function copyInit(given: unknown, ignored: readonly string[]): Fields {
+function copyInit(callerInit: unknown, ignored: readonly string[]): Fields {
   const init: Fields = {};
-  if (given === undefined || given === null) return init;
-  if (!isObject(given))
+  if (callerInit === undefined || callerInit === null) return init;
+  if (!isObject(callerInit))
     throw createTypeError(
-      `Invalid value for init: ${formatValue(given)}. Use an object, as in fetch(url, { method: 'POST' }).`,
+      `Invalid value for init: ${formatValue(callerInit)}. Use an object, as in fetch(url, { method: 'POST' }).`,
     );
-  for (const name of new Set([...MEMBERS, ...Object.keys(given)])) {
-    const value = ignored.includes(name) ? undefined : given[name];
+  for (const name of new Set([...MEMBERS, ...Object.keys(callerInit)])) {
+    const value = ignored.includes(name) ? undefined : callerInit[name];
     if (value === undefined) continue;
     if (name === 'headers') init[name] = copyHeaders(value);
     else if (name === 'body') init[name] = copyBody(value);

@@ -36,10 +36,10 @@ export class Telemetry extends Policy {
   readonly #durations: Histogram;
 
   constructor(options: TelemetryOptions = {}) {
-    const { tracer, meter, ...own } = withDefaults('telemetry', options, TELEMETRY_DEFAULTS);
+    const { tracer, meter, ...policyOptions } = withDefaults('telemetry', options, TELEMETRY_DEFAULTS);
     if (tracer !== undefined) checkMethods(tracer, 'tracer', ['startSpan']);
     if (meter !== undefined) checkMethods(meter, 'meter', ['createHistogram']);
-    super('telemetry', own);
+    super('telemetry', policyOptions);
     this.#tracer = tracer ?? trace.getTracer(SCOPE);
     this.#durations = (meter ?? metrics.getMeter(SCOPE)).createHistogram('resilience.call.duration', {
       unit: 's',
@@ -109,7 +109,7 @@ export function observe(source: Inspectable, meter: Meter = metrics.getMeter(SCO
     description: 'Failures that count against a breaker, or that keep it open',
   });
   const inFlight = meter.createObservableUpDownCounter('resilience.calls.in_flight', { unit: '{call}' });
-  const all = [calls, retries, refused, open, failures, inFlight];
+  const instruments = [calls, retries, refused, open, failures, inFlight];
   const collect: Parameters<Meter['addBatchObservableCallback']>[0] = (result) => {
     for (const { name, counters, inFlight: running, policies } of source.inspect()) {
       const attributes = { 'resilience.pipeline': name };
@@ -128,8 +128,8 @@ export function observe(source: Inspectable, meter: Meter = metrics.getMeter(SCO
       }
     }
   };
-  meter.addBatchObservableCallback(collect, all);
-  return createHold(() => meter.removeBatchObservableCallback(collect, all));
+  meter.addBatchObservableCallback(collect, instruments);
+  return createHold(() => meter.removeBatchObservableCallback(collect, instruments));
 }
 
 function describeOutcome(outcome: Outcome<unknown>): Attributes {

@@ -19,20 +19,20 @@ export function checkInspectable(source: Inspectable, caller: string): void {
 /** Renders the state of every pipeline in Prometheus's text format (version 0.0.4). It adds no cost per call. */
 export function prometheusText(source: Inspectable): string {
   checkInspectable(source, 'prometheusText');
-  const out = new PrometheusWriter();
+  const writer = new PrometheusWriter();
   for (const pipeline of source.inspect()) {
-    addCounters(out, pipeline);
+    addCounters(writer, pipeline);
     for (const policy of pipeline.policies) {
-      addPolicy(out, { pipeline: pipeline.name, policy: policy.name }, policy.kind, policy.state);
+      addPolicy(writer, { pipeline: pipeline.name, policy: policy.name }, policy.kind, policy.state);
     }
   }
-  return out.toString();
+  return writer.toString();
 }
 
-function addCounters(out: PrometheusWriter, { name, counters, inFlight, isolated }: PipelineInspection): void {
+function addCounters(writer: PrometheusWriter, { name, counters, inFlight, isolated }: PipelineInspection): void {
   const labels = { pipeline: name };
   const count = (metric: string, help: string, value: number, extraLabels: PrometheusLabels = {}): void =>
-    out.family('counter', `resilience_${metric}_total`, help)({ ...labels, ...extraLabels }, value);
+    writer.family('counter', `resilience_${metric}_total`, help)({ ...labels, ...extraLabels }, value);
   count('calls', 'Calls that ended, by outcome.', counters.succeeded, { outcome: 'success' });
   count('calls', 'Calls that ended, by outcome.', counters.failed, { outcome: 'failure' });
   count('retries', 'Attempts after the first.', counters.retries);
@@ -43,15 +43,15 @@ function addCounters(out: PrometheusWriter, { name, counters, inFlight, isolated
   for (const [code, value] of Object.entries(counters.refused)) {
     count('refused', 'Calls refused by a policy, by code.', value, { code });
   }
-  out.family('gauge', 'resilience_calls_in_flight', 'Calls under way.')(labels, inFlight);
-  out.family('gauge', 'resilience_isolated', '1 while the pipeline is isolated.')(labels, isolated ? 1 : 0);
+  writer.family('gauge', 'resilience_calls_in_flight', 'Calls under way.')(labels, inFlight);
+  writer.family('gauge', 'resilience_isolated', '1 while the pipeline is isolated.')(labels, isolated ? 1 : 0);
 }
 
 const BREAKER_STATES = ['closed', 'open', 'half-open', 'isolated'];
 
 /** Exports numeric fields as gauges. A breaker gets one gauge per state, which is 1 for the current state. */
 function addPolicy(
-  out: PrometheusWriter,
+  writer: PrometheusWriter,
   labels: PrometheusLabels,
   kind: string,
   state: Readonly<Record<string, unknown>>,
@@ -59,11 +59,11 @@ function addPolicy(
   const prefix = `resilience_${snakeCase(kind)}`;
   for (const [field, value] of Object.entries(state)) {
     if (typeof value === 'number') {
-      out.family('gauge', `${prefix}_${snakeCase(field)}`, `The ${field} of a ${kind}.`)(labels, value);
+      writer.family('gauge', `${prefix}_${snakeCase(field)}`, `The ${field} of a ${kind}.`)(labels, value);
     } else if (kind === 'breaker' && field === 'state') {
       for (const each of BREAKER_STATES) {
         const gaugeValue = each === value ? 1 : 0;
-        out.family('gauge', `${prefix}_state`, '1 for the state that a breaker is in.')({ ...labels, state: each }, gaugeValue);
+        writer.family('gauge', `${prefix}_state`, '1 for the state that a breaker is in.')({ ...labels, state: each }, gaugeValue);
       }
     }
   }

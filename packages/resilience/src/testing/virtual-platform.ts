@@ -49,15 +49,15 @@ export class VirtualPlatform implements Platform {
     checkUsage(typeof delayMs === 'number' && typeof callback === 'function', 'schedule(delayMs, callback)');
     const alarm = new VirtualAlarm(this.#nowMs + delayMs, this.#order++, callback);
     const heap = this.#heap;
-    let at = heap.length;
+    let index = heap.length;
     heap.push(alarm);
-    while (at > 0) {
-      const parent = (at - 1) >> 1;
+    while (index > 0) {
+      const parent = (index - 1) >> 1;
       if (!isBefore(alarm, heap[parent] as VirtualAlarm)) break;
-      heap[at] = heap[parent] as VirtualAlarm;
-      at = parent;
+      heap[index] = heap[parent] as VirtualAlarm;
+      index = parent;
     }
-    heap[at] = alarm;
+    heap[index] = alarm;
     return alarm;
   }
 
@@ -119,14 +119,14 @@ export class VirtualPlatform implements Platform {
     const heap = this.#heap;
     const last = heap.pop() as VirtualAlarm;
     if (heap.length === 0) return;
-    let at = 0;
+    let index = 0;
     for (;;) {
-      let child = at * 2 + 1;
+      let child = index * 2 + 1;
       if (child + 1 < heap.length && isBefore(heap[child + 1] as VirtualAlarm, heap[child] as VirtualAlarm)) child++;
       if (child >= heap.length || !isBefore(heap[child] as VirtualAlarm, last)) break;
-      heap[at] = heap[child] as VirtualAlarm;
-      at = child;
+      heap[index] = heap[child] as VirtualAlarm;
+      index = child;
     }
-    heap[at] = last;
+    heap[index] = last;
   }
 }

@@ -28,8 +28,8 @@ export class Timeout extends Policy {
   readonly #cooperative: boolean;
 
   constructor(options: TimeoutOptions) {
-    const { after, body, mode, ...own } = withDefaults('timeout', options, TIMEOUT_DEFAULTS);
-    super('timeout', own);
+    const { after, body, mode, ...policyOptions } = withDefaults('timeout', options, TIMEOUT_DEFAULTS);
+    super('timeout', policyOptions);
     this.afterMs = positiveDurationMs(after, 'after');
     this.coversBody = checkOneOf(body, 'body', [true, false]);
     this.#cooperative = checkOneOf(mode, 'mode', ['abandoning', 'cooperative']) === 'cooperative';
@@ -145,7 +145,7 @@ function recaptureStack(error: Error): void {
 }
 
 function createTimeoutError(policy: Timeout, pipeline: string, cause: unknown): ResilienceError<'TIMEOUT'> {
-  const where = pipeline === policy.name ? `"${policy.name}"` : `"${policy.name}" of "${pipeline}"`;
-  const message = `${where} timed out after ${policy.afterMs} ms. The work may have been executed.`;
+  const label = pipeline === policy.name ? `"${policy.name}"` : `"${policy.name}" of "${pipeline}"`;
+  const message = `${label} timed out after ${policy.afterMs} ms. The work may have been executed.`;
   return new ResilienceError('TIMEOUT', message, undefined, cause === undefined ? undefined : { cause });
 }
