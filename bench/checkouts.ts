@@ -35,10 +35,10 @@ export async function runAlternating<Result>(options: ComparisonOptions): Promis
   try {
     await Promise.all(children.map(nextMessage));
     for (let round = 0; round < warmUps + counted; round++) {
-      for (const [at, child] of round % 2 === 0 ? children.entries() : [...children.entries()].reverse()) {
+      for (const [index, child] of round % 2 === 0 ? children.entries() : [...children.entries()].reverse()) {
         child.send({ from: 1 + round * seeds, seeds } satisfies Seeds);
         const answer = await nextMessage(child);
-        if (round >= warmUps) results[at]?.push(answer as Result);
+        if (round >= warmUps) results[index]?.push(answer as Result);
       }
     }
   } finally {

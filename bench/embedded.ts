@@ -120,15 +120,15 @@ function toRow(kind: EmbeddedKind, concurrency: number, slices: readonly Slice[]
   const latenciesMs = Float64Array.from(slices.flatMap((each) => each.latenciesMs)).sort();
   const quantile = (share: number): number =>
     latenciesMs[Math.min(latenciesMs.length - 1, Math.floor(latenciesMs.length * share))] ?? 0;
-  const medianOf = (measure: (each: Slice) => number): number => median(slices.map(measure));
+  const medianOverSlices = (measure: (each: Slice) => number): number => median(slices.map(measure));
   return {
     kind,
     concurrency,
-    opsPerSecond: medianOf((each) => each.latenciesMs.length / each.seconds),
+    opsPerSecond: medianOverSlices((each) => each.latenciesMs.length / each.seconds),
     p50Ms: quantile(0.5),
     p99Ms: quantile(0.99),
-    leaderCpuUs: medianOf((each) => (each.leaderCpuMs * 1_000) / each.latenciesMs.length),
-    followersCpuUs: medianOf((each) => (each.followersCpuMs * 1_000) / each.latenciesMs.length),
+    leaderCpuUs: medianOverSlices((each) => (each.leaderCpuMs * 1_000) / each.latenciesMs.length),
+    followersCpuUs: medianOverSlices((each) => (each.followersCpuMs * 1_000) / each.latenciesMs.length),
   };
 }
 
@@ -169,7 +169,7 @@ class EtcdPuts {
 /** Formats the Markdown table for docs/BENCHMARKS.md. */
 export function formatEmbeddedTable({ rows, etcdPutsPerSecond: etcd, load }: EmbeddedReport): string {
   const columns = ['minimal', 'store'];
-  const head = [
+  const header = [
     'proposals at once',
     ...columns.map((kind) => `${kind}/s`),
     ...columns.map((kind) => `times etcd: ${kind}`),
@@ -187,7 +187,7 @@ export function formatEmbeddedTable({ rows, etcdPutsPerSecond: etcd, load }: Emb
     ];
   });
   const best = etcd === null ? 'etcd was not measured' : `etcd's best: ${formatInteger(etcd)} puts/s`;
-  return `${markdownTable(head, lines)}\n\n${best}. Load of the machine at the end: ${load.toFixed(1)}`;
+  return `${markdownTable(header, lines)}\n\n${best}. Load of the machine at the end: ${load.toFixed(1)}`;
 }
 
 export function formatEmbedded(report: EmbeddedReport): string {

@@ -93,10 +93,10 @@ export function benchElections(progress: (line: string) => void): ElectionsRepor
   progress('default time-outs');
   const defaults = measureDefaults();
   mkdirSync(FIGURES, { recursive: true });
-  writeFileSync(new URL('figure-16.svg', FIGURES), drawCumulativeChart(figureChart(figure.map(({ line }) => line))));
+  writeFileSync(new URL('figure-16.svg', FIGURES), drawCumulativeChart(buildFigureChart(figure.map(({ line }) => line))));
   writeFileSync(
     new URL('default-elections.svg', FIGURES),
-    drawCumulativeChart(defaultsChart(defaults.map(({ line }) => line))),
+    drawCumulativeChart(buildDefaultsChart(defaults.map(({ line }) => line))),
   );
   const summaries = (measured: readonly Measured[]): Summary[] => measured.map(({ summary }) => summary);
   return {
@@ -145,13 +145,13 @@ function measureDefaults(): Measured[] {
 function measure(name: string, published: string, options: TrialOptions): Measured {
   const { trials } = options;
   const { ms, unfinished, repeated }: Downtimes = measureDowntimes(options);
-  const at = (part: number): number | null => ms[Math.ceil(part * trials) - 1] ?? null;
+  const quantileMs = (part: number): number | null => ms[Math.ceil(part * trials) - 1] ?? null;
   const meanMs = ms.reduce((sum, each) => sum + each, 0) / ms.length;
-  const quantiles = { medianMs: at(0.5), meanMs, p99Ms: at(0.99), worstMs: at(1) };
+  const quantiles = { medianMs: quantileMs(0.5), meanMs, p99Ms: quantileMs(0.99), worstMs: quantileMs(1) };
   return { line: { name, ms, trials }, summary: { name, published, trials, ...quantiles, unfinished, repeated } };
 }
 
-function figureChart(lines: readonly Line[]): CumulativeChart {
+function buildFigureChart(lines: readonly Line[]): CumulativeChart {
   const panel = (title: string, of: readonly Line[], rest: Pick<Panel, 'anchors' | 'fromMs' | 'toMs'>): Panel => ({
     title,
     lines: of,
@@ -188,7 +188,7 @@ function figureChart(lines: readonly Line[]): CumulativeChart {
   };
 }
 
-function defaultsChart(lines: readonly Line[]): CumulativeChart {
+function buildDefaultsChart(lines: readonly Line[]): CumulativeChart {
   return {
     title: 'Polder’s default time-outs: time without a leader after a crash',
     subtitle: 'Five members, time-outs of 1 to 2 s, a heartbeat every 100 ms, pre-vote; 1,000 crashes a line.',

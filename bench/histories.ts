@@ -57,8 +57,8 @@ export function registerHistory(pick: Pick, options: RegisterHistoryOptions): Hi
     emit(call, 'invoke', argument);
     calls.push(call);
   };
-  const finishCall = (at: number, call: Call): void => {
-    calls.splice(at, 1);
+  const finishCall = (index: number, call: Call): void => {
+    calls.splice(index, 1);
     if (pick(100) < options.crashPercent) {
       emit(call, 'info', call.value);
       timedOutCalls.push(call);
@@ -77,11 +77,11 @@ export function registerHistory(pick: Pick, options: RegisterHistoryOptions): Hi
       startCall();
       continue;
     }
-    const at = pick(options.clients);
-    const call = calls[at];
+    const index = pick(options.clients);
+    const call = calls[index];
     if (call === undefined) continue;
     if (!call.done && pick(2) === 0) apply(call);
-    else finishCall(at, call);
+    else finishCall(index, call);
   }
   return events;
 }

@@ -50,9 +50,9 @@ export interface KubernetesReport {
   readonly failures: readonly string[];
 }
 
-const text = new TextEncoder();
-const podKey = (n: number): Uint8Array => text.encode(`/registry/pods/default/pod-${String(n).padStart(5, '0')}`);
-const leaseKey = (n: number): Uint8Array => text.encode(`/registry/leases/kube-node-lease/node-${n}`);
+const encoder = new TextEncoder();
+const podKey = (n: number): Uint8Array => encoder.encode(`/registry/pods/default/pod-${String(n).padStart(5, '0')}`);
+const leaseKey = (n: number): Uint8Array => encoder.encode(`/registry/leases/kube-node-lease/node-${n}`);
 
 class ApiServer {
   readonly faults: string[] = [];
@@ -88,11 +88,11 @@ class ApiServer {
   /** Creates an object that must not exist, or replaces the version that this server knows. */
   async write(kind: string, key: Uint8Array, lease = 0n): Promise<void> {
     const name = Buffer.from(key).toString();
-    const known = this.#revisions.get(name) ?? 0n;
-    const value = text.encode('x'.repeat(OBJECT_BYTES));
+    const knownRevision = this.#revisions.get(name) ?? 0n;
+    const value = encoder.encode('x'.repeat(OBJECT_BYTES));
     const answer = await this.timed(kind, () =>
       this.#client.call('write', 'txn', {
-        compare: [compareRevision(key, known)],
+        compare: [compareRevision(key, knownRevision)],
         success: [{ request: { $case: 'requestPut', value: messageOf(PutRequest, { key, value, lease }) } }],
         failure: [rangeOp(key)],
       }),
@@ -108,7 +108,7 @@ class ApiServer {
     }
     // There is no other writer, so a conflict is a fault unless the previous write's outcome was unknown. Like the API
     // server, continue from the revision in the response.
-    if (!wasUncertain) this.faults.push(`${kind}: ${name} was not at revision ${known}`);
+    if (!wasUncertain) this.faults.push(`${kind}: ${name} was not at revision ${knownRevision}`);
     const response = answer.responses[0]?.response;
     const found = response?.$case === 'responseRange' ? response.value.kvs[0] : undefined;
     this.#revisions.set(name, found?.modRevision ?? 0n);
@@ -119,7 +119,7 @@ class ApiServer {
    * number of writes), or null if a request failed.
    */
   async list(): Promise<number | null> {
-    const prefix = text.encode('/registry/pods/');
+    const prefix = encoder.encode('/registry/pods/');
     const rangeEnd = afterPrefix(prefix);
     let [key, revision, found, writes] = [prefix, 0n, 0, 0];
     const seen = new Set<string>();
@@ -162,7 +162,7 @@ class ApiServer {
   }
 
   async count(): Promise<void> {
-    const key = text.encode('/registry/leases/');
+    const key = encoder.encode('/registry/leases/');
     const request = { key, rangeEnd: afterPrefix(key), countOnly: true };
     const answer = await this.timed('count', () => this.#client.call('read', 'range', request));
     if (answer !== null && answer.count !== BigInt(NODES))
@@ -197,7 +197,7 @@ class Watch {
   readonly #faults: string[];
 
   constructor(resource: string, faults: string[]) {
-    this.#prefix = text.encode(`/registry/${resource}/`);
+    this.#prefix = encoder.encode(`/registry/${resource}/`);
     this.#faults = faults;
   }
 
@@ -268,8 +268,8 @@ export async function benchKubernetes(
   // Give the watches time to catch up, because the machine may be busy.
   const endMs = performance.now() + GRACE_MS;
   while (watches.some(({ events }) => events < podChanges) && performance.now() < endMs) await sleep(100);
-  const wrong = watches.filter(({ events }) => events !== podChanges);
-  if (wrong.length > 0) server.faults.push(`${wrong.length} watches did not report exactly ${podChanges} changes`);
+  const incompleteWatches = watches.filter(({ events }) => events !== podChanges);
+  if (incompleteWatches.length > 0) server.faults.push(`${incompleteWatches.length} watches did not report exactly ${podChanges} changes`);
   const silent = idle.filter((watch) => watch.progress === 0 || watch.events > 0);
   if (silent.length > 0) server.faults.push(`${silent.length} idle watches got no progress notification, or events`);
   const residentBytesAfter = cluster.residentBytes();
@@ -306,7 +306,7 @@ async function drive(server: ApiServer, minutes: number, progress: (line: string
     await Promise.all([
       runConcurrently(RENEWALS_PER_SECOND, (i) => server.write('renew node', leaseKey((first + i) % NODES))),
       runConcurrently(CHANGES_PER_SECOND, (i) => server.write('update', podKey((second * CHANGES_PER_SECOND + i) % OBJECTS))),
-      server.write('event', text.encode(`/registry/events/default/event-${second}`), lease),
+      server.write('event', encoder.encode(`/registry/events/default/event-${second}`), lease),
       server.count(),
     ]);
     if (performance.now() > listMs) {
@@ -335,8 +335,8 @@ async function runConcurrently(count: number, act: (i: number) => Promise<unknow
 
 function summarize(durations: readonly number[]): KubernetesReport['calls'][string] {
   const sorted = durations.toSorted((a, b) => a - b);
-  const at = (share: number): number => Math.round((sorted[Math.floor(share * (sorted.length - 1))] ?? 0) * 10) / 10;
-  return { count: sorted.length, p50Ms: at(0.5), p99Ms: at(0.99), maxMs: at(1) };
+  const quantileMs = (share: number): number => Math.round((sorted[Math.floor(share * (sorted.length - 1))] ?? 0) * 10) / 10;
+  return { count: sorted.length, p50Ms: quantileMs(0.5), p99Ms: quantileMs(0.99), maxMs: quantileMs(1) };
 }
 
 export function formatKubernetes(report: KubernetesReport): string {

@@ -15,8 +15,8 @@ export interface ExpressReport {
 export async function benchExpress(quick: boolean, against: string | null): Promise<ExpressReport> {
   const subject = resolve(import.meta.dirname, 'subject.ts');
   const rounds = await runAlternating<Round>({ subject, against, seeds: SEEDS, warmUps: 1, counted: quick ? 3 : 10 });
-  const [own = [], other = []] = rounds;
-  const ratios = other.map((round, i) => computeSpeed(own[i] as Round) / computeSpeed(round));
+  const [current = [], other = []] = rounds;
+  const ratios = other.map((round, i) => computeSpeed(current[i] as Round) / computeSpeed(round));
   return { totals: rounds.map(sumRounds), ratios: ratios.sort((a, b) => a - b) };
 }
 
@@ -29,11 +29,11 @@ function computeSpeed({ simulatedUs, cpuUs }: Round): number {
   return simulatedUs / cpuUs;
 }
 
-export function formatExpress({ totals: [own, other], ratios }: ExpressReport): string {
+export function formatExpress({ totals: [current, other], ratios }: ExpressReport): string {
   const describe = (round: Round): string =>
     `${computeSpeed(round).toFixed(2)} virtual seconds and ${Math.round((1e6 * round.operations) / round.cpuUs)} operations per second of CPU time`;
-  const first = `an Express service runs at ${describe(own as Round)}`;
-  if (own === undefined || other === undefined) return first;
-  const [ratio, least, most] = [computeSpeed(own) / computeSpeed(other), ratios[0], ratios.at(-1)].map((it) => it?.toFixed(2));
-  return `${first}\nthat is ${ratio} times the other checkout's ${describe(other)}; ${least} to ${most} in ${ratios.length} pairs`;
+  const first = `an Express service runs at ${describe(current as Round)}`;
+  if (current === undefined || other === undefined) return first;
+  const [ratio, minRatio, maxRatio] = [computeSpeed(current) / computeSpeed(other), ratios[0], ratios.at(-1)].map((it) => it?.toFixed(2));
+  return `${first}\nthat is ${ratio} times the other checkout's ${describe(other)}; ${minRatio} to ${maxRatio} in ${ratios.length} pairs`;
 }

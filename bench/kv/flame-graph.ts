@@ -72,8 +72,8 @@ function newFrame(name: string): Frame {
 }
 
 function getOrAddChild(frame: Frame, name: string): Frame {
-  const known = frame.children.get(name);
-  if (known !== undefined) return known;
+  const existing = frame.children.get(name);
+  if (existing !== undefined) return existing;
   const created = newFrame(name);
   frame.children.set(name, created);
   return created;
@@ -114,10 +114,10 @@ function drawFlameGraph(root: Frame, title: string, minWidth: number): string {
     if (width < minWidth) return;
     maxDepth = Math.max(maxDepth, depth);
     boxes.push(drawBox(frame, root, x, depth, width));
-    let at = x;
+    let childX = x;
     for (const child of [...frame.children.values()].sort((a, b) => b.totalUs - a.totalUs)) {
-      draw(child, at, depth + 1);
-      at += (child.totalUs / root.totalUs) * WIDTH;
+      draw(child, childX, depth + 1);
+      childX += (child.totalUs / root.totalUs) * WIDTH;
     }
   };
   draw(root, 0, 0);

@@ -73,15 +73,15 @@ export async function benchGrowth(
     axes,
     '--axis',
   );
-  const wanted = AXES.filter(({ name }) => selectedAxes.includes(name)).flatMap(({ name: axis, values }) =>
+  const plannedPoints = AXES.filter(({ name }) => selectedAxes.includes(name)).flatMap(({ name: axis, values }) =>
     values.filter((value) => axis !== 'keys' || value <= plan.maxKeys).map((value) => ({ axis, value })),
   );
   const startMs = performance.now();
   const points: Point[] = [];
-  for (const [i, { axis, value }] of wanted.entries()) {
+  for (const [i, { axis, value }] of plannedPoints.entries()) {
     const elapsedMs = performance.now() - startMs;
     progress(
-      `${i + 1} of ${wanted.length}, after ${(elapsedMs / 1_000).toFixed(0)} s: measuring puts, ${axis}: ${value}`,
+      `${i + 1} of ${plannedPoints.length}, after ${(elapsedMs / 1_000).toFixed(0)} s: measuring puts, ${axis}: ${value}`,
     );
     // The base configuration lies on every axis, and is measured only once.
     const basePoint = value === BASE[axis] ? points.find((point) => point.value === BASE[point.axis]) : undefined;
@@ -144,8 +144,8 @@ function buildPanels(points: readonly Point[]): Panel[] {
         name: store,
         color: COLORS[store],
         points: axisPoints.flatMap(({ value, measured }) => {
-          const found = measured.find((each) => each.store === store);
-          return found === undefined ? [] : [{ x: value, y: figure(found.put) }];
+          const storePoint = measured.find((each) => each.store === store);
+          return storePoint === undefined ? [] : [{ x: value, y: figure(storePoint.put) }];
         }),
       }));
     return [
@@ -184,7 +184,7 @@ export function formatGrowthTable({ points }: GrowthReport): string {
     [' CPU µs', ({ put }) => formatInteger(put.serverCpuUs)],
     [' MB on disk', ({ diskBytes }) => formatInteger(diskBytes / 1e6)],
   ];
-  const head = ['', ...figures.flatMap(([name]) => [`Polder${name}`, `etcd${name}`])];
+  const header = ['', ...figures.flatMap(([name]) => [`Polder${name}`, `etcd${name}`])];
   const rows = points.map(({ axis, value, measured, missing }) => {
     const [polder, etcd] = (['polder', 'etcd'] as const).map((name) => measured.find(({ store }) => store === name));
     const title = `${formatInteger(value)} ${AXES.find(({ name }) => name === axis)?.title}${missing === null ? '' : `: ${missing}`}`;
@@ -193,5 +193,5 @@ export function formatGrowthTable({ points }: GrowthReport): string {
       ...figures.flatMap(([, of]) => [polder, etcd].map((point) => (point === undefined ? '' : of(point)))),
     ];
   });
-  return markdownTable(head, rows);
+  return markdownTable(header, rows);
 }

@@ -130,24 +130,24 @@ export class Http2Connection implements Connection {
     const unsent = this.#unsent;
     this.#unsent = [];
     for (const { stream, call, rest } of unsent) {
-      let at = 0;
-      while (at < rest.length) {
-        const take = Math.min(rest.length - at, MAX_FRAME_BYTES, this.#window, call.window);
+      let offset = 0;
+      while (offset < rest.length) {
+        const take = Math.min(rest.length - offset, MAX_FRAME_BYTES, this.#window, call.window);
         if (take <= 0) break;
-        this.#writeFrame(DATA, at + take === rest.length ? END_STREAM : 0, stream, rest.subarray(at, at + take));
+        this.#writeFrame(DATA, offset + take === rest.length ? END_STREAM : 0, stream, rest.subarray(offset, offset + take));
         this.#window -= take;
         call.window -= take;
-        at += take;
+        offset += take;
       }
-      if (at < rest.length && this.#calls.has(stream)) this.#unsent.push({ stream, call, rest: rest.subarray(at) });
+      if (offset < rest.length && this.#calls.has(stream)) this.#unsent.push({ stream, call, rest: rest.subarray(offset) });
     }
   }
 
   // ── HPACK ─────────────────────────────────────────────────────────────────────────────────────────────────
 
   #encodeHeaders(path: string): Buffer {
-    const known = this.#blocks.get(path);
-    if (known !== undefined) return known;
+    const cachedBlock = this.#blocks.get(path);
+    if (cachedBlock !== undefined) return cachedBlock;
     const before = this.#inserted.size;
     const parts = [
       Buffer.from([0x83, 0x86]),
@@ -169,9 +169,9 @@ export class Http2Connection implements Connection {
     const ordinal = this.#inserted.get(key);
     if (ordinal !== undefined) return Buffer.from([0x80 | (FIRST_DYNAMIC_INDEX + this.#inserted.size - 1 - ordinal)]);
     this.#inserted.set(key, this.#inserted.size);
-    const named =
+    const encodedName =
       staticName > 0 ? Buffer.from([0x40 | staticName]) : Buffer.from([0x40, name.length, ...Buffer.from(name)]);
-    return Buffer.concat([named, Buffer.from([value.length]), Buffer.from(value)]);
+    return Buffer.concat([encodedName, Buffer.from([value.length]), Buffer.from(value)]);
   }
 
   // ── writing ───────────────────────────────────────────────────────────────────────────────────────────────
@@ -183,11 +183,11 @@ export class Http2Connection implements Connection {
 
   #writeFrameHeader(length: number, type: number, flags: number, stream: number): void {
     this.#reserve(FRAME_HEADER_BYTES);
-    const at = this.#outLength;
-    this.#out.writeUIntBE(length, at, 3);
-    this.#out[at + 3] = type;
-    this.#out[at + 4] = flags;
-    this.#out.writeUInt32BE(stream, at + 5);
+    const offset = this.#outLength;
+    this.#out.writeUIntBE(length, offset, 3);
+    this.#out[offset + 3] = type;
+    this.#out[offset + 4] = flags;
+    this.#out.writeUInt32BE(stream, offset + 5);
     this.#outLength += FRAME_HEADER_BYTES;
   }
 
@@ -197,9 +197,9 @@ export class Http2Connection implements Connection {
     this.#outLength += bytes.length;
   }
 
-  #reserve(more: number): void {
-    if (this.#outLength + more <= this.#out.length) return;
-    const larger = Buffer.allocUnsafe(Math.max(this.#out.length * 2, this.#outLength + more));
+  #reserve(extraBytes: number): void {
+    if (this.#outLength + extraBytes <= this.#out.length) return;
+    const larger = Buffer.allocUnsafe(Math.max(this.#out.length * 2, this.#outLength + extraBytes));
     this.#out.copy(larger, 0, 0, this.#outLength);
     this.#out = larger;
   }
@@ -228,21 +228,21 @@ export class Http2Connection implements Connection {
   #onData(chunk: Buffer): void {
     this.#receiving = true;
     const bytes = this.#rest.length === 0 ? chunk : Buffer.concat([this.#rest, chunk]);
-    let at = 0;
-    while (bytes.length - at >= FRAME_HEADER_BYTES) {
-      const length = bytes.readUIntBE(at, 3);
-      const end = at + FRAME_HEADER_BYTES + length;
+    let offset = 0;
+    while (bytes.length - offset >= FRAME_HEADER_BYTES) {
+      const length = bytes.readUIntBE(offset, 3);
+      const end = offset + FRAME_HEADER_BYTES + length;
       if (bytes.length < end) break;
-      const stream = bytes.readUInt32BE(at + 5) & 0x7fffffff;
-      this.#onFrame(bytes[at + 3] as number, bytes[at + 4] as number, stream, bytes, at + FRAME_HEADER_BYTES, length);
-      at = end;
+      const stream = bytes.readUInt32BE(offset + 5) & 0x7fffffff;
+      this.#onFrame(bytes[offset + 3] as number, bytes[offset + 4] as number, stream, bytes, offset + FRAME_HEADER_BYTES, length);
+      offset = end;
     }
-    this.#rest = at === bytes.length ? Buffer.alloc(0) : bytes.subarray(at);
+    this.#rest = offset === bytes.length ? Buffer.alloc(0) : bytes.subarray(offset);
     this.#receiving = false;
     this.#flush();
   }
 
-  #onFrame(type: number, flags: number, stream: number, bytes: Buffer, at: number, length: number): void {
+  #onFrame(type: number, flags: number, stream: number, bytes: Buffer, offset: number, length: number): void {
     switch (type) {
       case DATA: {
         const call = this.#calls.get(stream);
@@ -257,13 +257,13 @@ export class Http2Connection implements Connection {
       case RST_STREAM:
         return this.#finish(stream);
       case SETTINGS:
-        if ((flags & ACK) === 0) this.#onSettings(bytes, at, length);
+        if ((flags & ACK) === 0) this.#onSettings(bytes, offset, length);
         return;
       case PING:
-        if ((flags & ACK) === 0) this.#writeFrame(PING, ACK, 0, bytes.subarray(at, at + length));
+        if ((flags & ACK) === 0) this.#writeFrame(PING, ACK, 0, bytes.subarray(offset, offset + length));
         return;
       case WINDOW_UPDATE:
-        return this.#onWindow(stream, bytes.readUInt32BE(at));
+        return this.#onWindow(stream, bytes.readUInt32BE(offset));
       case GOAWAY:
         this.#socket.destroy();
         return;
@@ -282,9 +282,9 @@ export class Http2Connection implements Connection {
   }
 
   #onSettings(bytes: Buffer, start: number, length: number): void {
-    for (let at = start; at < start + length; at += SETTING_BYTES) {
-      if (bytes.readUInt16BE(at) !== INITIAL_WINDOW_SETTING) continue;
-      const window = bytes.readUInt32BE(at + 2);
+    for (let offset = start; offset < start + length; offset += SETTING_BYTES) {
+      if (bytes.readUInt16BE(offset) !== INITIAL_WINDOW_SETTING) continue;
+      const window = bytes.readUInt32BE(offset + 2);
       for (const call of this.#calls.values()) call.window += window - this.#streamWindow;
       this.#streamWindow = window;
     }

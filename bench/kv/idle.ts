@@ -47,9 +47,9 @@ export async function benchIdle(
   await sleep(SETTLE_MS);
   for (const sampler of samplers) await sampler.begin();
   const endMs = performance.now() + idleMs;
-  for (let leftMs = idleMs; leftMs > 0; leftMs = endMs - performance.now()) {
-    progress(`idle for ${(leftMs / 1_000).toFixed(0)} s more, load ${loadavg()[0]?.toFixed(1)}`);
-    await sleep(Math.min(SAMPLE_INTERVAL_MS, leftMs));
+  for (let remainingMs = idleMs; remainingMs > 0; remainingMs = endMs - performance.now()) {
+    progress(`idle for ${(remainingMs / 1_000).toFixed(0)} s more, load ${loadavg()[0]?.toFixed(1)}`);
+    await sleep(Math.min(SAMPLE_INTERVAL_MS, remainingMs));
     for (const sampler of samplers) await sampler.look();
   }
   const reports = samplers.map((sampler) => sampler.report());

@@ -120,21 +120,21 @@ export async function measureAlternating(
 /** Throughput and CPU are medians over the slices. Latency percentiles are computed over all requests. */
 export function summarize(slices: readonly Slice[]): Measured {
   const latenciesMs = new Float64Array(slices.reduce((sum, slice) => sum + slice.latenciesMs.length, 0));
-  let at = 0;
+  let count = 0;
   for (const slice of slices) {
-    latenciesMs.set(slice.latenciesMs, at);
-    at += slice.latenciesMs.length;
+    latenciesMs.set(slice.latenciesMs, count);
+    count += slice.latenciesMs.length;
   }
   latenciesMs.sort();
-  const quantile = (share: number): number => latenciesMs[Math.min(at - 1, Math.floor(at * share))] ?? 0;
-  const medianOf = (measure: (slice: Slice) => number): number => median(slices.map(measure));
+  const quantile = (share: number): number => latenciesMs[Math.min(count - 1, Math.floor(count * share))] ?? 0;
+  const medianOverSlices = (measure: (slice: Slice) => number): number => median(slices.map(measure));
   return {
-    opsPerSecond: medianOf(({ latenciesMs: { length }, seconds }) => length / seconds),
+    opsPerSecond: medianOverSlices(({ latenciesMs: { length }, seconds }) => length / seconds),
     p50Ms: quantile(0.5),
     p99Ms: quantile(0.99),
-    serverCpuUs: medianOf((slice) => (slice.serverCpuMs * 1_000) / slice.latenciesMs.length),
-    loaderCpuUs: medianOf((slice) => (slice.loaderCpuMs * 1_000) / slice.latenciesMs.length),
-    loaderShare: medianOf(({ loaderCpuMs, serverCpuMs }) => loaderCpuMs / (loaderCpuMs + serverCpuMs)),
+    serverCpuUs: medianOverSlices((slice) => (slice.serverCpuMs * 1_000) / slice.latenciesMs.length),
+    loaderCpuUs: medianOverSlices((slice) => (slice.loaderCpuMs * 1_000) / slice.latenciesMs.length),
+    loaderShare: medianOverSlices(({ loaderCpuMs, serverCpuMs }) => loaderCpuMs / (loaderCpuMs + serverCpuMs)),
   };
 }
 

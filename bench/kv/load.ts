@@ -123,13 +123,13 @@ export class Load<Operation extends string> {
   ): Promise<void> {
     const offset = this.#slices++;
     return new Promise((resolve, reject) => {
-      let left = callers;
+      let runningCallers = callers;
       for (let caller = 0; caller < callers; caller++) {
         const connection = this.#connections[(caller + offset) % this.#connections.length];
         if (connection === undefined) throw new Error('a load has connections');
         start(connection, (error) => {
           if (error !== null) reject(error);
-          else if (--left === 0) resolve();
+          else if (--runningCallers === 0) resolve();
         });
       }
     });

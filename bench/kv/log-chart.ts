@@ -19,13 +19,13 @@ const BOTTOM = 36;
 const GREY = '#808080';
 
 export function drawPanels(panels: readonly Panel[], columns: number): string {
-  const drawn = panels.map((panel, i) => {
+  const panelSvgs = panels.map((panel, i) => {
     const [x, y] = [(i % columns) * WIDTH, Math.floor(i / columns) * HEIGHT];
     return `<g transform="translate(${x} ${y})">${draw(panel)}</g>`;
   });
   const [width, height] = [WIDTH * columns, HEIGHT * Math.ceil(panels.length / columns)];
   const open = `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${width} ${height}" width="${width}" height="${height}"`;
-  return `${open} font-family="system-ui, sans-serif" font-size="11">\n${drawn.join('\n')}\n</svg>\n`;
+  return `${open} font-family="system-ui, sans-serif" font-size="11">\n${panelSvgs.join('\n')}\n</svg>\n`;
 }
 
 function draw({ title, xLabel, lines }: Panel): string {

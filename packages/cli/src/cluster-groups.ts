@@ -1,17 +1,17 @@
 import type { Command } from 'commander';
 import type { Terminal } from './terminal.ts';
 
-type Add = (program: Command, terminal: Terminal, setExit: (code: number) => void) => void;
+type AddCommands = (program: Command, terminal: Terminal, setExit: (code: number) => void) => void;
 
 /** Commands that are loaded together. */
 export interface CommandGroup {
   readonly heading: string;
   readonly commands: readonly string[];
-  readonly load: () => Promise<Add>;
+  readonly load: () => Promise<AddCommands>;
 }
 
-const RUN = 'Commands to run a cluster:';
-const USE = 'Commands to use it:';
+const RUN_HEADING = 'Commands to run a cluster:';
+const USE_HEADING = 'Commands to use it:';
 export const BREAK = 'Commands to break it:';
 
 /**
@@ -19,27 +19,27 @@ export const BREAK = 'Commands to break it:';
  * spends no memory or startup time on the simulator.
  */
 export const CLUSTER_GROUPS: readonly CommandGroup[] = [
-  { heading: RUN, commands: ['up'], load: async () => (await import('./up/program.ts')).addUp },
-  { heading: RUN, commands: ['status'], load: async () => (await import('./cluster/program.ts')).addStatus },
+  { heading: RUN_HEADING, commands: ['up'], load: async () => (await import('./up/program.ts')).addUp },
+  { heading: RUN_HEADING, commands: ['status'], load: async () => (await import('./cluster/program.ts')).addStatus },
   {
-    heading: RUN,
+    heading: RUN_HEADING,
     commands: ['member', 'transfer'],
     load: async () => (await import('./member/program.ts')).addMembers,
   },
-  { heading: RUN, commands: ['snapshot'], load: async () => (await import('./snapshot/program.ts')).addSnapshot },
-  { heading: RUN, commands: ['serve'], load: async () => (await import('./serve/program.ts')).addServe },
-  { heading: RUN, commands: ['reset-password'], load: async () => (await import('./access/program.ts')).addAccess },
+  { heading: RUN_HEADING, commands: ['snapshot'], load: async () => (await import('./snapshot/program.ts')).addSnapshot },
+  { heading: RUN_HEADING, commands: ['serve'], load: async () => (await import('./serve/program.ts')).addServe },
+  { heading: RUN_HEADING, commands: ['reset-password'], load: async () => (await import('./access/program.ts')).addAccess },
   {
-    heading: USE,
+    heading: USE_HEADING,
     commands: ['get', 'put', 'del', 'txn', 'watch', 'compact'],
     load: async () => (await import('./kv/program.ts')).addKv,
   },
-  { heading: USE, commands: ['copy'], load: async () => (await import('./commands/copy.ts')).addCopy },
-  { heading: USE, commands: ['queues'], load: async () => (await import('./queues/program.ts')).addQueues },
-  { heading: USE, commands: ['lease'], load: async () => (await import('./lease/program.ts')).addLeases },
-  { heading: USE, commands: ['lock', 'elect'], load: async () => (await import('./lock/program.ts')).addLocks },
+  { heading: USE_HEADING, commands: ['copy'], load: async () => (await import('./commands/copy.ts')).addCopy },
+  { heading: USE_HEADING, commands: ['queues'], load: async () => (await import('./queues/program.ts')).addQueues },
+  { heading: USE_HEADING, commands: ['lease'], load: async () => (await import('./lease/program.ts')).addLeases },
+  { heading: USE_HEADING, commands: ['lock', 'elect'], load: async () => (await import('./lock/program.ts')).addLocks },
   {
-    heading: USE,
+    heading: USE_HEADING,
     commands: ['read', 'write', 'registers'],
     load: async () => (await import('./registers/program.ts')).addRegisters,
   },

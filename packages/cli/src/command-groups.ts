@@ -1,24 +1,24 @@
 import { BREAK, CLUSTER_GROUPS, type CommandGroup } from './cluster-groups.ts';
 
-const VERIFY = 'Commands to verify histories and protocols:';
+const VERIFY_HEADING = 'Commands to verify histories and protocols:';
 
 /** All commands, in the order of the help. */
 export const GROUPS: readonly CommandGroup[] = [
   ...CLUSTER_GROUPS,
   { heading: BREAK, commands: ['chaos'], load: async () => (await import('./chaos/program.ts')).addChaos },
-  { heading: VERIFY, commands: ['lab'], load: async () => (await import('./lab/program.ts')).addLab },
-  { heading: VERIFY, commands: ['check'], load: async () => (await import('./commands/check-program.ts')).addCheck },
-  { heading: VERIFY, commands: ['trace'], load: async () => (await import('./trace/command.ts')).addTrace },
+  { heading: VERIFY_HEADING, commands: ['lab'], load: async () => (await import('./lab/program.ts')).addLab },
+  { heading: VERIFY_HEADING, commands: ['check'], load: async () => (await import('./commands/check-program.ts')).addCheck },
+  { heading: VERIFY_HEADING, commands: ['trace'], load: async () => (await import('./trace/command.ts')).addTrace },
   {
-    heading: VERIFY,
+    heading: VERIFY_HEADING,
     commands: ['sim', 'hunt', 'replay', 'zoo'],
     load: async () => (await import('./simulate/commands.ts')).addSimulate,
   },
   {
-    heading: VERIFY,
+    heading: VERIFY_HEADING,
     commands: ['compare'],
     load: async () => (await import('./simulate/compare/program.ts')).addCompare,
   },
-  { heading: VERIFY, commands: ['plan'], load: async () => (await import('./plan/command.ts')).addPlan },
-  { heading: VERIFY, commands: ['maelstrom'], load: async () => (await import('./maelstrom/command.ts')).addMaelstrom },
+  { heading: VERIFY_HEADING, commands: ['plan'], load: async () => (await import('./plan/command.ts')).addPlan },
+  { heading: VERIFY_HEADING, commands: ['maelstrom'], load: async () => (await import('./maelstrom/command.ts')).addMaelstrom },
 ];

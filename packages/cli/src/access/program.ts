@@ -20,11 +20,11 @@ export function addAccess(program: Command, terminal: Terminal): void {
         'password in the whole cluster, and stops the member. A quorum must be running, counting this member.',
     )
     .action(async ({ user, passwordFile, ...flags }: ServeFlags & { user: string; passwordFile?: string }) => {
-      const named = { user, ...(passwordFile === undefined ? {} : { passwordFile }) };
-      const whole = isAmbiguousUser(named, process.env)
-        ? resolveUser({ ...named, isWholeName: true }, process.env)
+      const userOptions = { user, ...(passwordFile === undefined ? {} : { passwordFile }) };
+      const userWithColon = isAmbiguousUser(userOptions, process.env)
+        ? resolveUser({ ...userOptions, isWholeName: true }, process.env)
         : null;
       const config = resolveServeConfig(flags, process.env, (text) => terminal.progress(text));
-      await resetLostPassword(config, resolveUser(named, process.env), terminal, whole);
+      await resetLostPassword(config, resolveUser(userOptions, process.env), terminal, userWithColon);
     });
 }

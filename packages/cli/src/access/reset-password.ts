@@ -14,11 +14,11 @@ const RETRY_MS = 100;
  */
 export async function resetLostPassword(
   config: MemberConfig,
-  given: User | null,
+  requestedUser: User | null,
   terminal: Terminal,
   alternativeUser: User | null = null,
 ): Promise<void> {
-  let user = given;
+  let user = requestedUser;
   if (user === null || user.password === '') {
     throw new CommandError(ExitCode.unknown, 'The new password is missing. Set --password-file or POLDER_PASSWORD.');
   }

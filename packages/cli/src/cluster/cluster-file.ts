@@ -73,10 +73,10 @@ export function parseClusterFile(text: string, path: string): ClusterFile {
   }
   const file = parsed as Partial<ClusterFile> | null;
   if (file?.version !== CLUSTER_FILE_VERSION) {
-    const found = String(file?.version ?? 'none');
+    const fileVersion = String(file?.version ?? 'none');
     throw new CommandError(
       ExitCode.failure,
-      `${path} has version ${found}, but this polder reads version ${CLUSTER_FILE_VERSION}. Use the polder that wrote the file.`,
+      `${path} has version ${fileVersion}, but this polder reads version ${CLUSTER_FILE_VERSION}. Use the polder that wrote the file.`,
     );
   }
   if (!Array.isArray(file.members) || typeof file.control?.url !== 'string' || typeof file.cluster !== 'string') {
@@ -86,10 +86,10 @@ export function parseClusterFile(text: string, path: string): ClusterFile {
 }
 
 /** Creates the error for a damaged cluster file. The members do not read this file, so their data is still usable. */
-function damagedFileError(path: string, why: string, cause?: unknown): CommandError {
+function damagedFileError(path: string, reason: string, cause?: unknown): CommandError {
   const member = shellWord(join(dirname(path), 'm1.json'));
   const advice = `The members' data is not affected: start each member by itself, such as polder serve --config ${member}`;
-  return new CommandError(ExitCode.failure, `${path} is damaged: ${why}. ${advice}`, { cause });
+  return new CommandError(ExitCode.failure, `${path} is damaged: ${reason}. ${advice}`, { cause });
 }
 
 /** Returns the path of the pointer file, which names the directory of the cluster started last on this machine. */

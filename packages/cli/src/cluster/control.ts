@@ -69,9 +69,9 @@ export class ControlServer {
   }
 
   #isAuthorized(request: IncomingMessage): boolean {
-    const given = Buffer.from(request.headers.authorization ?? '');
+    const actual = Buffer.from(request.headers.authorization ?? '');
     const wanted = Buffer.from(`Bearer ${this.#token}`);
-    return given.length === wanted.length && timingSafeEqual(given, wanted);
+    return actual.length === wanted.length && timingSafeEqual(actual, wanted);
   }
 }
 

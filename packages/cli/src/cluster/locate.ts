@@ -62,11 +62,11 @@ export function locate(options: ClusterFlags, environment: NodeJS.ProcessEnv = p
 }
 
 function credentialFiles(options: ClusterFlags, environment: NodeJS.ProcessEnv): CredentialFiles {
-  const found = (['cacert', 'cert', 'key'] as const).map((name) => [
+  const entries = (['cacert', 'cert', 'key'] as const).map((name) => [
     name,
     options[name] ?? environment[`POLDER_${name.toUpperCase()}`] ?? '',
   ]);
-  return Object.fromEntries(found.filter(([, path]) => path !== '')) as CredentialFiles;
+  return Object.fromEntries(entries.filter(([, path]) => path !== '')) as CredentialFiles;
 }
 
 function fromEndpoints(list: string, scheme: 'http' | 'https'): LocatedCluster {
@@ -86,10 +86,10 @@ export function parseEndpoint(endpoint: string, scheme: 'http' | 'https' = 'http
   const parsed = URL.canParse(url) ? new URL(url) : null;
   if (parsed === null || !/^https?:$/.test(parsed.protocol) || parsed.hostname === '' || parsed.port === '') {
     // Strips any credentials before the host.
-    const shown = endpoint.slice(endpoint.lastIndexOf('@') + 1);
+    const redacted = endpoint.slice(endpoint.lastIndexOf('@') + 1);
     throw new CommandError(
       ExitCode.unknown,
-      `"${shown}" is not an endpoint. Use the form host:port or https://host:port.`,
+      `"${redacted}" is not an endpoint. Use the form host:port or https://host:port.`,
     );
   }
   return parsed.origin;

@@ -43,7 +43,7 @@ afterAll(async () => {
 });
 
 /** Runs `polder copy` from the member to an empty one, as `user`. */
-async function copyAs(user: string): Promise<{ code: number; said: string }> {
+async function copyAs(user: string): Promise<{ code: number; stderr: string }> {
   const target = await startMember({ name: 'm1', members: [{ name: 'm1', id: 1, clientPort: 0 }] });
   const [, from = '', ...files] = anonymousFlags;
   const flags = ['--from', from, '--from-user', user, '--to', target.clientUrl ?? '', '--once', ...files];
@@ -54,7 +54,7 @@ async function copyAs(user: string): Promise<{ code: number; said: string }> {
   }
 }
 
-async function run(...args: string[]): Promise<{ code: number; said: string }> {
+async function run(...args: string[]): Promise<{ code: number; stderr: string }> {
   let stderr = '';
   const terminal: Terminal = {
     data: () => undefined,
@@ -62,7 +62,7 @@ async function run(...args: string[]): Promise<{ code: number; said: string }> {
     progress: (text) => void (stderr += text),
     style: (_, text) => text,
   };
-  return { code: await runProgram(args, terminal), said: stderr };
+  return { code: await runProgram(args, terminal), stderr };
 }
 
 test('a certificate is enough for every command, if its user has no password', async () => {
@@ -76,7 +76,7 @@ test('a certificate is enough for every command, if its user has no password', a
     ['member', 'add', 'm2', '--peer-url', 'http://127.0.0.1:1', '--learner', '--timeout-ms', '60000'],
   ]) {
     const [allowed, rejected] = [await run(...args, ...adminFlags), await run(...args, ...anonymousFlags)];
-    expect([allowed.code, rejected.code], `${args[0]}: ${allowed.said} ${rejected.said}`).toEqual([0, 1]);
+    expect([allowed.code, rejected.code], `${args[0]}: ${allowed.stderr} ${rejected.stderr}`).toEqual([0, 1]);
   }
 });
 
@@ -97,7 +97,7 @@ test('--user is a name with its password, or a name with a colon whose password 
       ['put', 'key', 'value'],
       ['write', 'register', 'value'],
     ]) {
-      const { code, said: stderr } = await run(...args, '--user', user, ...anonymousFlags);
+      const { code, stderr } = await run(...args, '--user', user, ...anonymousFlags);
       expect(code, `${args[0]} as ${user} with ${password}: ${stderr}`).toBe(0);
     }
     expect(await copyAs(user), `copy as ${user} with ${password}`).toMatchObject({ code: 0 });

@@ -37,8 +37,8 @@ export function addStatus(program: Command, terminal: Terminal): void {
       const located = locate(options);
       const rows = await collectStatus(located);
       terminal.data(options.json ? statusJson(rows) : statusTable(rows));
-      const why = explainMissingLeader(rows);
-      if (why !== null) terminal.progress(why);
+      const explanation = explainMissingLeader(rows);
+      if (explanation !== null) terminal.progress(explanation);
       if (rows.every((row) => row.state === 'failed')) throw await unreachableError(located);
     });
 }
@@ -104,13 +104,13 @@ function addPartitions(program: Command, terminal: Terminal): void {
   clusterCommand(program, 'partition <group> <groups...>')
     .description('block the network between groups of members, such as m1,m2 m3,m4,m5')
     .option('--one-way', 'block only messages from earlier groups to later ones')
-    .action(async (first: string, more: string[], options: ClusterFlags & { oneWay?: boolean }) => {
+    .action(async (first: string, otherGroups: string[], options: ClusterFlags & { oneWay?: boolean }) => {
       const located = locate(options);
       const names = located.members.map((member) => member.name);
-      const groups = [first, ...more].map((group) => parseGroup(group, names));
+      const groups = [first, ...otherGroups].map((group) => parseGroup(group, names));
       await applyPlan(located, planPartition(groups, options.oneWay ?? false));
       terminal.progress(
-        `Blocked the network between ${[first, ...more].join(' | ')}. To undo: ${polderCommand()} heal`,
+        `Blocked the network between ${[first, ...otherGroups].join(' | ')}. To undo: ${polderCommand()} heal`,
       );
     });
   clusterCommand(program, 'heal')

@@ -25,7 +25,7 @@ afterAll(async () => {
   await member.close();
 });
 
-async function run(...args: string[]): Promise<{ code: number; out: string; said: string }> {
+async function run(...args: string[]): Promise<{ code: number; out: string; stderr: string }> {
   const written: Uint8Array[] = [];
   const stderr: string[] = [];
   const terminal: Terminal = {
@@ -35,7 +35,7 @@ async function run(...args: string[]): Promise<{ code: number; out: string; said
     style: (_, text) => text,
   };
   const code = await runProgram(args, terminal);
-  return { code, out: Buffer.concat(written).toString(), said: stderr.join('\n') };
+  return { code, out: Buffer.concat(written).toString(), stderr: stderr.join('\n') };
 }
 
 const httpsUrl = (): string => member.clientUrl ?? '';
@@ -65,7 +65,7 @@ test('without TLS or a certificate, the error names the missing flag', async () 
     ],
   ];
   for (const [args, text] of failures) {
-    const { code, said: stderr } = await run(...args);
+    const { code, stderr } = await run(...args);
     expect(stderr, args.join(' ')).toContain(text);
     expect(code, args.join(' ')).not.toBe(0);
   }
@@ -80,7 +80,7 @@ test('with a revoked certificate, the error says that it may be revoked', async 
   await using strict = await startMember({ name: 'a', members: [{ name: 'a', id: 1, clientPort: 0 }], clientTls });
   const flags = ['--cacert', authority.caFile, '--cert', revoked.certFile, '--key', revoked.keyFile];
   for (const command of [['status'], ['get', 'key'], ['write', 'key', 'value']]) {
-    const { said: stderr } = await run(...command, '--endpoints', strict.clientUrl ?? '', ...flags);
+    const { stderr } = await run(...command, '--endpoints', strict.clientUrl ?? '', ...flags);
     expect(stderr, command[0]).toContain('may be revoked');
   }
 });

@@ -18,10 +18,10 @@ export function quorumAdvice(): string {
 export async function unreachableError({ local, members }: LocatedCluster, reason?: string): Promise<CommandError> {
   const [first] = members;
   if (first === undefined) return new CommandError(ExitCode.noCluster, 'The cluster has no members.');
-  const why = reason ?? (await explainStatusFailure(first.url));
-  const isRefused = why.includes('ECONNREFUSED');
-  const shown = isRefused ? 'connection refused' : why.slice(0, MAX_REASON_CHARACTERS);
-  const text = `No member answers at ${members.map(({ url }) => new URL(url).host).join(', ')} (${shown}).`;
+  const fullReason = reason ?? (await explainStatusFailure(first.url));
+  const isRefused = fullReason.includes('ECONNREFUSED');
+  const shortReason = isRefused ? 'connection refused' : fullReason.slice(0, MAX_REASON_CHARACTERS);
+  const text = `No member answers at ${members.map(({ url }) => new URL(url).host).join(', ')} (${shortReason}).`;
   // Advice on starting the members is possible only if they belong to a local `polder up`.
   if (!isRefused || local === null) return new CommandError(ExitCode.noCluster, text);
   return new CommandError(ExitCode.noCluster, `${text} ${await startAdvice(local, first.name)}`);

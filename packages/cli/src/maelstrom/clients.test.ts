@@ -7,7 +7,7 @@ beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
 /** Creates a client, and a node n1 that the test controls. */
-function setUp(): { client: RpcClient; network: Network; wrong: string[]; reply: (body: Body) => void } {
+function setUp(): { client: RpcClient; network: Network; problems: string[]; reply: (body: Body) => void } {
   const network = new Network({ journal: new Journal(), latencyMs: () => 0, after: () => undefined });
   network.attach('n1', () => undefined);
   const problems: string[] = [];
@@ -16,13 +16,13 @@ function setUp(): { client: RpcClient; network: Network; wrong: string[]; reply:
   return {
     client: rpcClient,
     network,
-    wrong: problems,
+    problems,
     reply: (body) => network.send({ src: 'n1', dest: 'c1', body }),
   };
 }
 
 test('matches responses to requests in any order, and ignores a second response', async () => {
-  const { client: rpcClient, reply, wrong: problems } = setUp();
+  const { client: rpcClient, reply, problems } = setUp();
   const [first, second] = [rpcClient.call('n1', { type: 'a' }), rpcClient.call('n1', { type: 'b' })];
   reply({ type: 'b_ok', in_reply_to: 2 });
   reply({ type: 'a_ok', in_reply_to: 1 });
@@ -31,7 +31,7 @@ test('matches responses to requests in any order, and ignores a second response'
 });
 
 test('a timeout is error 0, and a late response is not a failure of the node', async () => {
-  const { client: rpcClient, reply, wrong: problems } = setUp();
+  const { client: rpcClient, reply, problems } = setUp();
   const call = rpcClient.call('n1', { type: 'a' });
   const failed = expect(call).rejects.toMatchObject({ code: 0, message: 'n1 did not answer a within 1000 ms' });
   vi.advanceTimersByTime(1_000);
@@ -50,7 +50,7 @@ test('an error keeps its code, and one without a code counts as a crash', async 
 });
 
 test('a response without a request is a failure of the node', () => {
-  const { reply, wrong: problems } = setUp();
+  const { reply, problems } = setUp();
   reply({ type: 'a_ok' });
   reply({ type: 'a_ok', in_reply_to: 5 });
   expect(problems[0]).toContain('n1 sent a_ok to client c1 without naming a request; expected in_reply_to');

@@ -107,7 +107,7 @@ export function addMaelstrom(program: Command, terminal: Terminal, setExit: (cod
 }
 
 async function maelstrom(args: readonly string[], flags: Flags, terminal: Terminal): Promise<ExitCode> {
-  const options = runOptions(args, flags);
+  const options = toRunOptions(args, flags);
   const logs = flags.logDir === undefined ? null : openLogs(flags.logDir);
   const interrupt = new AbortController();
   const onSignal = (): void => {
@@ -151,7 +151,7 @@ function createHooks(flags: Flags, terminal: Terminal, logs: LogDirectory | null
   };
 }
 
-function runOptions(args: readonly string[], flags: Flags): RunOptions {
+function toRunOptions(args: readonly string[], flags: Flags): RunOptions {
   const { concurrency: requested, nodeCount } = flags;
   return {
     workload: flags.workload,

@@ -51,12 +51,12 @@ async function run(workload: string, file: string, flags: string): Promise<Run> 
  * Repeats a run, doubling its time limit, until the expected event occurs. On a busy machine a short run may miss it.
  */
 async function runUntil(isSeen: (run: Run) => boolean, workload: string, file: string, flags: string): Promise<Run> {
-  let found = await run(workload, file, flags);
-  for (let times = 2; times <= MAX_TIME_FACTOR && !isSeen(found); times *= 2) {
+  let lastRun = await run(workload, file, flags);
+  for (let times = 2; times <= MAX_TIME_FACTOR && !isSeen(lastRun); times *= 2) {
     const longer = (_: string, seconds: string): string => `--time-limit ${Number(seconds) * times}`;
-    found = await run(workload, file, flags.replace(/--time-limit (\S+)/, longer));
+    lastRun = await run(workload, file, flags.replace(/--time-limit (\S+)/, longer));
   }
-  return found;
+  return lastRun;
 }
 
 /** Repeats a run like `runUntil`. Every run must be valid, or have no successful operations. */
@@ -77,11 +77,11 @@ async function expectValid(
 
 async function expectCaught(workload: string, bug: string, flags: string, message: string): Promise<Run> {
   const isCaught = ({ report }: Run): boolean => report.result === 'invalid';
-  const found = await runUntil(isCaught, workload, BROKEN, `${flags} -- ${bug}`);
-  expect(found.reasons).toContain(message);
-  expect(found.report.result).toBe('invalid');
-  expect(found.code).toBe(1);
-  return found;
+  const lastRun = await runUntil(isCaught, workload, BROKEN, `${flags} -- ${bug}`);
+  expect(lastRun.reasons).toContain(message);
+  expect(lastRun.report.result).toBe('invalid');
+  expect(lastRun.code).toBe(1);
+  return lastRun;
 }
 
 // The runs are mostly idle, so they run concurrently.
@@ -151,9 +151,9 @@ describe.concurrent('detects the bugs of broken nodes', () => {
 
   test('a store that serves stale reads is not linearizable', async () => {
     const flags = '--node-count 2 --concurrency 3n --time-limit 0.6 --rate 300 -- seq-kv';
-    const found = await runUntil(({ code }) => code === 1, 'lin-kv', example('lin-kv'), flags);
-    expect(found.reasons).toMatch(/at key "\d+"/);
-    expect(found.code).toBe(1);
+    const lastRun = await runUntil(({ code }) => code === 1, 'lin-kv', example('lin-kv'), flags);
+    expect(lastRun.reasons).toMatch(/at key "\d+"/);
+    expect(lastRun.code).toBe(1);
   });
 
   test('counters that never merge are detected', () => {

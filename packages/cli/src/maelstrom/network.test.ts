@@ -9,7 +9,7 @@ const ids = (count: number): string[] => Array.from({ length: count }, (_, index
 const message = (src: string, dest: string): Message => ({ src, dest, body: { type: 'hello' } });
 
 /** Creates a network whose time the test controls. */
-function createNetwork(latencyMs: number): { network: Network; journal: Journal; arrived: string[]; pass: () => void } {
+function createNetwork(latencyMs: number): { network: Network; journal: Journal; arrived: string[]; deliverDelayed: () => void } {
   const journal = new Journal();
   const pending: (() => void)[] = [];
   const arrived: string[] = [];
@@ -19,14 +19,14 @@ function createNetwork(latencyMs: number): { network: Network; journal: Journal;
     network: net,
     journal,
     arrived,
-    pass: () => {
+    deliverDelayed: () => {
       for (const action of pending.splice(0)) action();
     },
   };
 }
 
 test('messages between servers have latency, messages of clients have none', () => {
-  const { network: net, arrived, pass: deliverDelayed } = createNetwork(100);
+  const { network: net, arrived, deliverDelayed } = createNetwork(100);
   net.send(message('n1', 'n2'));
   net.send(message('n1', 'lin-kv'));
   net.send(message('c1', 'n1'));
@@ -37,7 +37,7 @@ test('messages between servers have latency, messages of clients have none', () 
 });
 
 test('a partition drops messages between nodes that would arrive during it, and the journal counts them', () => {
-  const { network: net, journal, arrived, pass: deliverDelayed } = createNetwork(100);
+  const { network: net, journal, arrived, deliverDelayed } = createNetwork(100);
   net.send(message('n1', 'n2'));
   net.links.cut(linksBetween(['n1'], ['n2']));
   deliverDelayed();
@@ -54,7 +54,7 @@ test('a partition drops messages between nodes that would arrive during it, and 
 });
 
 test("a client's request that a node forwards has latency, and does not cross a partition", () => {
-  const { network: net, journal, arrived, pass: deliverDelayed } = createNetwork(100);
+  const { network: net, journal, arrived, deliverDelayed } = createNetwork(100);
   net.send(message('c1', 'n1'), 'n2');
   expect(arrived).toEqual([]);
   deliverDelayed();

@@ -91,12 +91,12 @@ function findSilentNodes(history: readonly Operation[]): string[] {
 
 /** Ignores final reads, because they are repeated until they are correct. */
 function computeAvailability(history: readonly Operation[]): number | null {
-  const main = history.filter(({ final }) => !final);
-  return main.length === 0 ? null : main.filter(({ outcome }) => outcome === 'ok').length / main.length;
+  const mainOperations = history.filter(({ final }) => !final);
+  return mainOperations.length === 0 ? null : mainOperations.filter(({ outcome }) => outcome === 'ok').length / mainOperations.length;
 }
 
 function computeStatistics(operations: readonly Operation[]): OperationStatistics {
-  const count = (outcome: Operation['outcome']): number => operations.filter((one) => one.outcome === outcome).length;
+  const count = (outcome: Operation['outcome']): number => operations.filter((operation) => operation.outcome === outcome).length;
   const successful = operations.filter(({ outcome }) => outcome === 'ok');
   const latencyMs = computePercentiles(successful.map(({ invokedMs, completedMs }) => completedMs - invokedMs));
   return { ok: count('ok'), fail: count('fail'), info: count('info'), latencyMs };

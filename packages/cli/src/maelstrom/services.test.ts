@@ -48,11 +48,11 @@ interface Exchange {
 
 /** Tries all interleavings, to find one that keeps each client's order and explains every response. */
 function isSequential(exchanges: readonly Exchange[]): boolean {
-  const clients = [0, 1, 2].map((client) => exchanges.filter((one) => one.client === client));
+  const clients = [0, 1, 2].map((client) => exchanges.filter((exchange) => exchange.client === client));
   const search = (positions: readonly number[], prefix: readonly Exchange[]): boolean => {
     if (prefix.length === exchanges.length) return true;
-    return clients.some((own, client) => {
-      const next = own[positions[client] ?? 0];
+    return clients.some((clientExchanges, client) => {
+      const next = clientExchanges[positions[client] ?? 0];
       if (next === undefined) return false;
       const service = new LinearizableKeyValue();
       for (const { request } of prefix) service.handle('', request);
@@ -93,11 +93,11 @@ describe('seq-kv is sequentially consistent, but not linearizable', () => {
     for (let value = 1; value <= 200; value++) {
       service.handle('n1', write('x', value));
       const reply = service.handle('n2', read('x'));
-      const got = reply.type === 'error' ? 0 : Number(reply['value']);
-      expect(got).toBeGreaterThanOrEqual(seen);
-      expect(got).toBeGreaterThanOrEqual(value - PAST_VERSIONS);
-      if (got < value) stale++;
-      seen = got;
+      const readValue = reply.type === 'error' ? 0 : Number(reply['value']);
+      expect(readValue).toBeGreaterThanOrEqual(seen);
+      expect(readValue).toBeGreaterThanOrEqual(value - PAST_VERSIONS);
+      if (readValue < value) stale++;
+      seen = readValue;
     }
     expect(stale).toBeGreaterThan(100);
   });

@@ -25,7 +25,7 @@ export interface UpCommand extends UpOptions {
 export async function up(options: UpCommand, terminal: Terminal): Promise<ExitCode> {
   const startedMs = performance.now();
   const interrupted = stopSignal();
-  const earlier = defaultCluster();
+  const earlier = findDefaultCluster();
   const supervisor = await Supervisor.start(withEventLogs(options));
   let page: PageServer | null = null;
   const work = async (): Promise<ExitCode | 'stay'> => {
@@ -66,7 +66,7 @@ interface DefaultCluster {
 }
 
 /** The cluster that commands use by default, if there is one. It may have ended. */
-function defaultCluster(): DefaultCluster | null {
+function findDefaultCluster(): DefaultCluster | null {
   const directory = readPointer();
   if (directory === null) return null;
   try {

@@ -74,12 +74,12 @@ class Watch {
   readonly #watched: WatchedRange;
   readonly #ended: AbortSignal;
   /** All changes before this revision were reported. */
-  #next = 1;
+  #nextRevision = 1;
   #clusterId: bigint;
   readonly #backoff: Backoff;
   /**
-   * Number of revisions before `#next` that are requested again, to detect compaction. If the store was compacted at
-   * exactly `#next`, etcd would accept the watch although it has dropped that revision's deletions.
+   * Number of revisions before `#nextRevision` that are re-requested, to detect compaction. If the store was compacted at
+   * that revision, etcd would accept the watch although it has dropped that revision's deletions.
    */
   #overlap: number;
   /** Whether the start revision has just come from a linearizable read, and so needs no check. */
@@ -98,8 +98,8 @@ class Watch {
 
   async *changes(from: number | StorePosition): AsyncGenerator<Change, void, void> {
     const { streams } = this.#watched;
-    if (typeof from === 'number') this.#next = from;
-    else [this.#next, this.#clusterId] = [from.revision + 1, from.clusterId];
+    if (typeof from === 'number') this.#nextRevision = from;
+    else [this.#nextRevision, this.#clusterId] = [from.revision + 1, from.clusterId];
     while (!this.#ended.aborted) {
       const connection = await streams.connection(this.#ended);
       try {
@@ -140,8 +140,8 @@ class Watch {
     const response = messages.Range.decode(await connection.call('/etcdserverpb.KV/Range', request, limits, true));
     this.#checkCluster(response.header?.clusterId);
     const revision = revisionOf(response);
-    if (revision >= this.#next - 1) return;
-    const text = `The store went back to revision ${revision}, but the watch had reached ${this.#next - 1}. It was restored.`;
+    if (revision >= this.#nextRevision - 1) return;
+    const text = `The store went back to revision ${revision}, but the watch had reached ${this.#nextRevision - 1}. It was restored.`;
     throw new ClientError('Reset', 'notApplied', `${text} Read the current state, and watch from there.`);
   }
 
@@ -163,7 +163,7 @@ class Watch {
       this.#overlap = 1;
       // A response without events is a progress notification. In other responses, the header's revision may be ahead of
       // events that are still to come.
-      if (response.events.length === 0) this.#next = Math.max(this.#next, revisionOf(response) + 1);
+      if (response.events.length === 0) this.#nextRevision = Math.max(this.#nextRevision, revisionOf(response) + 1);
       else yield* this.#report(response.events);
     }
   }
@@ -172,9 +172,9 @@ class Watch {
   *#report(events: readonly Event[]): Generator<Change, void, void> {
     for (const [at, event] of events.entries()) {
       const revision = Number(event.kv?.modRevision);
-      if (revision < this.#next) continue;
+      if (revision < this.#nextRevision) continue;
       const isLast = events[at + 1]?.kv?.modRevision !== event.kv?.modRevision;
-      if (isLast) this.#next = revision + 1;
+      if (isLast) this.#nextRevision = revision + 1;
       yield this.#change(event, revision, isLast);
     }
   }
@@ -188,7 +188,7 @@ class Watch {
   #request(): Uint8Array {
     return this.#watched.messages.Watch.encode({
       ...this.#watched.range,
-      startRevision: BigInt(Math.max(1, this.#next - this.#overlap)),
+      startRevision: BigInt(Math.max(1, this.#nextRevision - this.#overlap)),
       progressNotify: true,
       filters: [],
       prevKv: this.#watched.previous,
@@ -200,7 +200,7 @@ class Watch {
   #throwCanceled({ compactRevision, cancelReason }: WatchResponse): never {
     if (compactRevision === 0n) throw watchCancelError(cancelReason);
     const from = Number(compactRevision) + 1;
-    const text = `The changes from revision ${this.#next} on were removed by a compaction.`;
+    const text = `The changes from revision ${this.#nextRevision} on were removed by a compaction.`;
     const advice = `Read the current state, and watch from there. The oldest revision that can still be watched is ${from}.`;
     throw new ClientError('Compacted', 'notApplied', `${text} ${advice}`, { from });
   }
