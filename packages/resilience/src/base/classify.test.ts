@@ -216,8 +216,8 @@ test.each<[string, unknown]>([
   [
     'an error that is its own cause',
     (() => {
-      const own = error('a ring');
-      return Object.assign(own, { cause: own });
+      const cyclic = error('a ring');
+      return Object.assign(cyclic, { cause: cyclic });
     })(),
   ],
 ])('other errors are unclassified failures: %s', (_, thrown) => {

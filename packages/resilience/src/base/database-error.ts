@@ -54,8 +54,8 @@ const STATES: ReadonlyMap<string, OutcomeClass> = new Map([
 const CLIENT_CLASSES = new Set(['0A', '21', '22', '23', '28', '3D', '3F', '42', '44', '45', '54', 'P0']);
 
 function classifySqlState(state: string, errno: unknown): OutcomeClass | undefined {
-  const known = (typeof errno === 'number' ? MYSQL.get(errno) : undefined) ?? STATES.get(state);
-  if (known !== undefined) return known;
+  const outcomeClass = (typeof errno === 'number' ? MYSQL.get(errno) : undefined) ?? STATES.get(state);
+  if (outcomeClass !== undefined) return outcomeClass;
   if (state.startsWith('08')) return 'unknown';
   if (state.startsWith('40')) return 'conflict';
   if (CLIENT_CLASSES.has(state.slice(0, 2))) return 'client';

@@ -74,30 +74,30 @@ export function withDefaults<Options extends object, Defaults extends DefaultsOf
   options: Options,
   defaults: Defaults,
 ): WithDefaults<Options, Defaults> {
-  const known = Object.keys(defaults);
+  const optionNames = Object.keys(defaults);
   if (typeof options !== 'object' || options === null || Array.isArray(options)) {
-    const list = known.length === 0 ? 'name' : known.join(', ');
+    const list = optionNames.length === 0 ? 'name' : optionNames.join(', ');
     throw misconfigured(
       `Invalid options for ${policy}: ${formatValue(options)}. Use an object with these options: ${list}.`,
     );
   }
-  const names = ['name', 'runtime', ...known];
+  const names = ['name', 'runtime', ...optionNames];
   for (const [name, value] of Object.entries(options)) {
     if (value === undefined || names.includes(name)) continue;
     throw misconfigured(`${policy} has no option ${name}. Use one of ${names.join(', ')}.`);
   }
-  const given = options as Readonly<Record<string, unknown>>;
-  if (given['name'] !== undefined) checkString(given['name'], 'name');
-  if (given['runtime'] !== undefined) {
-    checkMethods(given['runtime'], 'runtime', ['now', 'random']);
+  const passed = options as Readonly<Record<string, unknown>>;
+  if (passed['name'] !== undefined) checkString(passed['name'], 'name');
+  if (passed['runtime'] !== undefined) {
+    checkMethods(passed['runtime'], 'runtime', ['now', 'random']);
     // A Platform also has these methods, and is easily passed by mistake.
     checkUsage(
-      'platform' in (given['runtime'] as object),
+      'platform' in (passed['runtime'] as object),
       '{ runtime: new Runtime(platform) }, or the runtime of a VirtualPlatform',
     );
   }
-  const all = defaults as Readonly<Record<string, unknown>>;
-  const entries = names.map((name) => [name, all[name] === undefined ? given[name] : (given[name] ?? all[name])]);
+  const defaultValues = defaults as Readonly<Record<string, unknown>>;
+  const entries = names.map((name) => [name, defaultValues[name] === undefined ? passed[name] : (passed[name] ?? defaultValues[name])]);
   return Object.fromEntries(entries) as WithDefaults<Options, Defaults>;
 }
 

@@ -37,8 +37,8 @@ const STATUS_WITH_REASON =
   /\b([45]\d\d) \(?(?:Bad Request|Unauthorized|Forbidden|Not Found|Conflict|Gone|Unprocessable|Too Many Requests|Internal Server Error|Bad Gateway|Service Unavailable|Gateway Time)/;
 
 function parseStatus(text: string): number | undefined {
-  const found = (STATUS_IN_TEXT.exec(text) ?? STATUS_WITH_REASON.exec(text))?.[1];
-  return found === undefined ? undefined : Number(found);
+  const statusText = (STATUS_IN_TEXT.exec(text) ?? STATUS_WITH_REASON.exec(text))?.[1];
+  return statusText === undefined ? undefined : Number(statusText);
 }
 
 const SAFE_METHODS = new Set(['GET', 'HEAD', 'OPTIONS']);
@@ -74,14 +74,14 @@ export interface LibraryRetries {
 /** Returns null unless the error shows that its client library retried the request. */
 export function detectLibraryRetries(error: unknown): LibraryRetries | null {
   for (const { $metadata, request, options, data, retries, name, response } of causeChain(error)) {
-    const known: readonly (readonly [string, string, unknown])[] = [
+    const libraries: readonly (readonly [string, string, unknown])[] = [
       ['The AWS SDK', 'set its option maxAttempts to 1', asFields($metadata)['attempts']],
       ['got', 'set its option retry to { limit: 0 }', plusOne(asFields(request)['retryCount'])],
       ['ky', 'set its option retry to 0', kyAttempts(asFields(options), response)],
       ['undici', 'leave its RetryAgent out', name === 'RequestRetryError' ? asFields(data)['count'] : undefined],
       ['superagent', 'leave .retry() out', plusOne(retries)],
     ];
-    for (const [client, remedy, attempts] of known) {
+    for (const [client, remedy, attempts] of libraries) {
       if (typeof attempts === 'number' && attempts > 1) return { client, attempts, remedy };
     }
   }

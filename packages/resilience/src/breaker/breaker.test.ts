@@ -274,10 +274,10 @@ describe('the cause of a rejected retry', () => {
     const { runtime } = clock;
     const guard = breaker({ consecutiveFailures: 3, runtime });
     const users = pipeline('users', retry({ runtime }), between(runtime), guard);
-    const getFirstOpenMs = watch(users.run(failWithExpiredPassword));
+    const first = watch(users.run(failWithExpiredPassword));
     const second = watch(users.run(failWithExpiredPassword));
     await clock.advance(4_000);
-    for (const { error } of [getFirstOpenMs, second]) {
+    for (const { error } of [first, second]) {
       expect(error).toMatchObject({ code: 'CIRCUIT_OPEN', cause: { message: 'password expired' } });
     }
     const { error } = (await users.tryRun(failWithExpiredPassword)) as { error: Error };
@@ -290,13 +290,13 @@ describe('the cause of a rejected retry', () => {
     const { runtime } = clock;
     const limit = bulkhead({ limit: 1, queue: 1, queueFor: '1s', runtime });
     const users = pipeline('users', retry({ runtime, maxRetries: 1, jitter: 'none' }), coalesce({ runtime }), limit);
-    const getFirstOpenMs = watch(users.run(failWithExpiredPassword, { key: 'a' }));
+    const first = watch(users.run(failWithExpiredPassword, { key: 'a' }));
     await clock.settle();
     void limit.run(() => new Promise(() => {}));
     await clock.advance(100);
     const joined = watch(users.run(failWithExpiredPassword, { key: 'a' }));
     await clock.advance(10_000);
-    for (const { error } of [getFirstOpenMs, joined]) {
+    for (const { error } of [first, joined]) {
       expect(error).toMatchObject({ code: 'REJECTED' });
       expect((error as Error).cause).toBeUndefined();
     }
@@ -476,9 +476,9 @@ describe('a breaker’s modes and manual controls', () => {
 
   test('isolation is reference-counted, and ends when the last hold is released', async () => {
     const { guard, succeed } = setUp({ consecutiveFailures: 1 });
-    const [getFirstOpenMs, second] = [guard.isolate(), guard.isolate()];
-    getFirstOpenMs.release();
-    getFirstOpenMs.release();
+    const [first, second] = [guard.isolate(), guard.isolate()];
+    first.release();
+    first.release();
     expect(await succeed()).toMatchObject({ error: { code: 'ISOLATED' } });
     second[Symbol.dispose]();
     expect(await succeed()).toEqual({ ok: true, value: 'ok' });

@@ -258,9 +258,9 @@ class BreakerStage implements Stage {
   }
 
   enter(call: Call): Admission {
-    const closed = this.#core.fastPath.permit;
-    if (closed >= 0 && !this.#measuresDuration) {
-      call.stageState[this.#depth] = closed;
+    const closedPermit = this.#core.fastPath.permit;
+    if (closedPermit >= 0 && !this.#measuresDuration) {
+      call.stageState[this.#depth] = closedPermit;
       return ADMITTED;
     }
     const now = call.runtime.now();

@@ -62,8 +62,8 @@ export class SharedBreaker extends Breaker implements Disposable {
 
   constructor(options: SharedBreakerOptions) {
     withDefaults<object, object>('sharedBreaker', options, SHARED_BREAKER_DEFAULTS);
-    const { votes, target, observer, quorum, ...own } = options;
-    super(own as BreakerOptions);
+    const { votes, target, observer, quorum, ...breakerOptions } = options;
+    super(breakerOptions as BreakerOptions);
     checkMethods(votes, 'votes', ['cast', 'withdraw', 'watch']);
     checkString(target, 'target');
     checkString(observer, 'observer');
@@ -104,8 +104,8 @@ export class SharedBreaker extends Breaker implements Disposable {
   #onVotes(votes: readonly BreakerVote[]): void {
     const newest = new Map<string, BreakerVote>();
     for (const vote of votes) {
-      const known = newest.get(vote.observer);
-      if (vote.forMs > 0 && (known === undefined || known.sequence < vote.sequence)) newest.set(vote.observer, vote);
+      const previous = newest.get(vote.observer);
+      if (vote.forMs > 0 && (previous === undefined || previous.sequence < vote.sequence)) newest.set(vote.observer, vote);
     }
     const active = [...newest.values()];
     if (active.length < this.#options.quorum) return;
@@ -120,13 +120,13 @@ export class SharedBreaker extends Breaker implements Disposable {
   }
 
   #ignoreFailure(store: () => Promise<void>): void {
-    const failed = (): void => {
+    const countFailure = (): void => {
       this.#storeFailures++;
     };
     try {
-      store().catch(failed);
+      store().catch(countFailure);
     } catch {
-      failed();
+      countFailure();
     }
   }
 }

@@ -31,8 +31,8 @@ export class Bulkhead extends Policy {
   readonly #queueForMs: number;
 
   constructor(options: BulkheadOptions) {
-    const { limit, queue, queueFor, ...own } = withDefaults('bulkhead', options, BULKHEAD_DEFAULTS);
-    super('bulkhead', own);
+    const { limit, queue, queueFor, ...policyOptions } = withDefaults('bulkhead', options, BULKHEAD_DEFAULTS);
+    super('bulkhead', policyOptions);
     this.core = new BulkheadCore(checkInteger(limit, 'limit', 1), checkInteger(queue, 'queue', 0));
     this.#queueForMs = queueFor === undefined ? Infinity : positiveDurationMs(queueFor, 'queueFor');
   }
