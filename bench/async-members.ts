@@ -29,12 +29,12 @@ type Message =
 interface State {
   last: number;
   /** Tickets whose disk write is pending, oldest first. `from` is the requesting member, or 0 for a local client. */
-  taken: { readonly ticket: number; readonly from: number; readonly id: number }[];
+  pendingTickets: { readonly ticket: number; readonly from: number; readonly id: number }[];
 }
 
 /** Member 1 gives out numbered tickets, and the others forward requests to it. */
 class Dispenser implements Participant<Message> {
-  state: State = { last: 0, taken: [] };
+  state: State = { last: 0, pendingTickets: [] };
   readonly #self: Self<Message>;
 
   constructor(self: Self<Message>) {
@@ -56,7 +56,7 @@ class Dispenser implements Participant<Message> {
   }
 
   onStored(): void {
-    const done = this.state.taken.shift();
+    const done = this.state.pendingTickets.shift();
     if (done === undefined) return;
     if (done.from === 0) this.#self.ok(done.id, done.ticket);
     else this.#self.send(done.from, { type: 'have', id: done.id, ticket: done.ticket });
@@ -65,7 +65,7 @@ class Dispenser implements Participant<Message> {
   #issueTicket(from: number, id: number): void {
     this.state.last++;
     this.#self.store('last', this.state.last);
-    this.state.taken.push({ ticket: this.state.last, from, id });
+    this.state.pendingTickets.push({ ticket: this.state.last, from, id });
   }
 }
 
@@ -118,7 +118,9 @@ const uniqueTicketsCheck = check('Unique', (history) => {
   return isUnique ? { result: 'valid', sentence: '' } : { result: 'invalid', sentence: 'a ticket was given out twice' };
 });
 
-function createScenario<Types extends ProtocolTypes>(replicas: ScenarioOptions<Types>['replicas']): Scenario<ProtocolTypes> {
+function createScenario<Types extends ProtocolTypes>(
+  replicas: ScenarioOptions<Types>['replicas'],
+): Scenario<ProtocolTypes> {
   const take = direct('tickets', 'none', () => ({ f: 'take', key: '', value: null }));
   return (scenario({ replicas }) as unknown as Scenario<ProtocolTypes>)
     .workload(take)

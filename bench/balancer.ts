@@ -115,7 +115,14 @@ async function runLoad(call: Call): Promise<{ tookMs: readonly number[]; failed:
 function summarize(subject: string, tookMs: number[], failed: number): BalancerRow {
   const sorted = tookMs.sort((left, right) => left - right);
   const percentile = (share: number): number => sorted[Math.ceil(share * sorted.length) - 1] ?? Number.NaN;
-  return { subject, calls: sorted.length + failed, p50Ms: percentile(0.5), p99Ms: percentile(0.99), p999Ms: percentile(0.999), failed };
+  return {
+    subject,
+    calls: sorted.length + failed,
+    p50Ms: percentile(0.5),
+    p99Ms: percentile(0.99),
+    p999Ms: percentile(0.999),
+    failed,
+  };
 }
 
 async function startBackends(): Promise<{ addresses: readonly string[]; stop(): Promise<void> }> {

@@ -93,7 +93,8 @@ export function benchCheckers(): CheckersReport {
   const manyByPeer = measure(histories, (history) => {
     const answer = wingGong(history, PEER_STEPS);
     const result = answer === null ? 'unknown' : answer ? 'valid' : 'invalid';
-    if (answer !== null && result !== verdictList[historyIndex]) throw new Error(`history ${historyIndex}: the two do not agree`);
+    if (answer !== null && result !== verdictList[historyIndex])
+      throw new Error(`history ${historyIndex}: the two do not agree`);
     historyIndex++;
     return result;
   });
@@ -113,7 +114,10 @@ export function benchCheckers(): CheckersReport {
   const logs = Array.from({ length: TEXT_LOGS }, (_, seed) => textLog(createPicker(seed), 50, TEXT_KEYS, 1_350));
   const texts = measure(logs, (history) => checkLinearizable(history, { model: TEXT }).result);
   const textsByPeer = measure(logs, checkTextsWithPeer);
-  const halfSet = measure([generateSetHistory(SET_ADDS / 2)], (history) => checkLinearizable(history, { model: 'set' }).result);
+  const halfSet = measure(
+    [generateSetHistory(SET_ADDS / 2)],
+    (history) => checkLinearizable(history, { model: 'set' }).result,
+  );
   const set = measure([generateSetHistory(SET_ADDS)], (history) => checkLinearizable(history, { model: 'set' }).result);
   const peakMemoryMb = Math.round(process.resourceUsage().maxRSS / 1024);
   return {
@@ -204,7 +208,8 @@ export function formatCheckers(report: CheckersReport): string {
   };
   const { many, manyByPeer, crowded, unique, streamed, atOnce, peakMemoryMb } = report;
   const { texts, textsByPeer, set, halfSet } = report;
-  const formatRatio = (a: Measurement, b: Measurement): string => `; ${(a.cpuSeconds / b.cpuSeconds).toFixed(1)} times as long`;
+  const formatRatio = (a: Measurement, b: Measurement): string =>
+    `; ${(a.cpuSeconds / b.cpuSeconds).toFixed(1)} times as long`;
   return [
     'checkers: linearizability, one thread',
     line('10,000 registers x 100 operations, 5 % crash', many),

@@ -50,7 +50,9 @@ export async function benchConsensus(progress: (line: string) => void, quick: bo
       ...createKeyFlags(name, members, member, root),
     ];
     const cluster = await Cluster.start({ name: 'polder', members, flagsOf });
-    loads.push(await Load.start<Write>({ cluster, requestsOf: createPolderRequests, keys: KEYS, valueBytes: VALUE_BYTES }));
+    loads.push(
+      await Load.start<Write>({ cluster, requestsOf: createPolderRequests, keys: KEYS, valueBytes: VALUE_BYTES }),
+    );
   }
   const createMeasures = (callers: number) =>
     loads.map((load, i) => (ms: number) => load.run(PROTOCOLS[i]?.write ?? 'put', callers, ms));

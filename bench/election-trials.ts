@@ -21,7 +21,7 @@ export interface TrialOptions {
   readonly timing: Partial<RaftTiming> & Pick<RaftTiming, 'heartbeatUs'>;
   readonly rules: RaftRules;
   /** Network conditions from the crash on. With `slowHeartbeats`, they also apply before it. */
-  readonly weather: NetworkConditions;
+  readonly network: NetworkConditions;
   readonly slowHeartbeats: boolean;
   /** Whether two of the four survivors lack different numbers of the last entries, and so cannot be elected. */
   readonly unequalLogs: boolean;
@@ -105,7 +105,7 @@ class ElectionTrial {
   /** Runs one trial, and returns the microseconds from the crash until a new leader is elected. */
   run(): number | 'repeat' | 'unfinished' {
     const cluster = this.#cluster;
-    const { timing, weather, slowHeartbeats, unequalLogs, limitUs } = this.#options;
+    const { timing, network, slowHeartbeats, unequalLogs, limitUs } = this.#options;
     this.count++;
     this.#settle();
     const leader = cluster.leader();
@@ -117,16 +117,18 @@ class ElectionTrial {
       return lagFilter(from, to, message);
     };
     if (unequalLogs) this.#replicateToTargets(leader, targetIndexes);
-    if (slowHeartbeats) cluster.setWeather(weather);
+    if (slowHeartbeats) cluster.setWeather(network);
     for (let beat = 0; beat <= HEARTBEATS_BEFORE_CRASH; beat++) {
       const before = cluster.nowUs;
       cluster.runUntil(() => lastHeartbeatUs > before, 2 * timing.heartbeatUs);
     }
     cluster.run(this.#random.below(RANDOM_STREAM.crash, 0, timing.heartbeatUs));
     const keptLeadership = cluster.leader() === leader && cluster.status().every((status) => status?.leader === leader);
-    const logsMatchTargets = targetIndexes.every(([member, last]) => cluster.member(member).status()?.lastIndex === last);
+    const logsMatchTargets = targetIndexes.every(
+      ([member, last]) => cluster.member(member).status()?.lastIndex === last,
+    );
     const crashedUs = cluster.nowUs;
-    cluster.setWeather(weather);
+    cluster.setWeather(network);
     cluster.crash(leader);
     const elected = cluster.runUntil(() => cluster.leader() !== 0, limitUs);
     const downtimeUs = cluster.nowUs - crashedUs;

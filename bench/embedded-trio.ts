@@ -4,7 +4,7 @@ import { loopbackMembers } from '@polder/test-support/ports';
 import { ProcessCluster, type ProcessMember } from '@polder/test-support/process-cluster';
 import { waitFor } from '@polder/test-support/waiting';
 import { type Embedded, type EmbeddedKind, startEmbedded } from './embedded-member.ts';
-import { readCpuMs, listPids } from './kv/cluster.ts';
+import { listPids, readCpuMs } from './kv/cluster.ts';
 import { track, untrack } from './kv/running.ts';
 
 const FOLLOWER = fileURLToPath(new URL('embedded-follower.ts', import.meta.url));

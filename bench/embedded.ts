@@ -94,7 +94,11 @@ async function measureRows(
 }
 
 /** Measures one time slice. A failed proposal ends the benchmark, so that errors never count as throughput. */
-export async function measureSlice({ leader, followersCpuMs }: Trio, concurrency: number, durationMs: number): Promise<Slice> {
+export async function measureSlice(
+  { leader, followersCpuMs }: Trio,
+  concurrency: number,
+  durationMs: number,
+): Promise<Slice> {
   const latenciesMs: number[] = [];
   const followersBefore = followersCpuMs();
   const leaderBefore = process.cpuUsage();

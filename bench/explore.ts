@@ -19,7 +19,14 @@ import {
 } from '@polder/core/explore';
 import { twoPhaseCommit } from '../test/models/two-phase-commit.ts';
 
-const ZERO_BOUNDS: SystemBounds = { timeouts: 0, proposals: 0, crashes: 0, duplicates: 0, drops: 0, persists: 'immediate' };
+const ZERO_BOUNDS: SystemBounds = {
+  timeouts: 0,
+  proposals: 0,
+  crashes: 0,
+  duplicates: 0,
+  drops: 0,
+  persists: 'immediate',
+};
 const STATES_PER_BATCH = 20_000;
 
 export interface ExploreReport {
@@ -41,10 +48,10 @@ export function benchExplore(): ExploreReport[] {
   explore(raft({ timeouts: 2 }));
   return [
     run('two-phase commit, 7 resource managers', twoPhaseCommit({ managers: 7 })),
-    run('Raft, 3 members, 3 time-outs', raft({ timeouts: 3 })),
-    run('Raft, 3 members, 2 time-outs, 1 proposal', raft({ timeouts: 2, proposals: 1 })),
+    run('Raft, 3 members, 3 timeouts', raft({ timeouts: 3 })),
+    run('Raft, 3 members, 2 timeouts, 1 proposal', raft({ timeouts: 2, proposals: 1 })),
     run(
-      'Raft, 3 members, 2 time-outs, 1 crash, delayed persists',
+      'Raft, 3 members, 2 timeouts, 1 crash, delayed persists',
       raft({ timeouts: 2, crashes: 1, persists: 'delayed' }),
     ),
   ];
@@ -55,7 +62,11 @@ function run<State, Action>(name: string, model: Model<State, Action>): ExploreR
   return toReport(name, explore(model), performance.now() - startMs);
 }
 
-function toReport<State, Action>(name: string, exploration: Exploration<State, Action>, elapsedMs: number): ExploreReport {
+function toReport<State, Action>(
+  name: string,
+  exploration: Exploration<State, Action>,
+  elapsedMs: number,
+): ExploreReport {
   const { states, transitions, depth, complete, violation, memoryBytes } = exploration;
   const seconds = elapsedMs / 1_000;
   const figures = { seconds, statesPerSecond: states / seconds, bytesPerState: memoryBytes / states };

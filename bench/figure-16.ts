@@ -90,10 +90,13 @@ export function benchElections(progress: (line: string) => void): ElectionsRepor
   const figure = measureVariant('as in the paper', {});
   const slowHeartbeats = measureVariant('slow heartbeats', { slowHeartbeats: true });
   const preVote = measureVariant('with pre-vote', { rules: RAFT_RULES });
-  progress('default time-outs');
+  progress('default timeouts');
   const defaults = measureDefaults();
   mkdirSync(FIGURES, { recursive: true });
-  writeFileSync(new URL('figure-16.svg', FIGURES), drawCumulativeChart(buildFigureChart(figure.map(({ line }) => line))));
+  writeFileSync(
+    new URL('figure-16.svg', FIGURES),
+    drawCumulativeChart(buildFigureChart(figure.map(({ line }) => line))),
+  );
   writeFileSync(
     new URL('default-elections.svg', FIGURES),
     drawCumulativeChart(buildDefaultsChart(defaults.map(({ line }) => line))),
@@ -121,7 +124,7 @@ function measureRange({ fromMs, toMs, published }: Range, options: Partial<Trial
     trials,
     timing,
     rules: { ...RAFT_RULES, asksFirst: () => false },
-    weather: PAPER_NETWORK,
+    network: PAPER_NETWORK,
     slowHeartbeats: false,
     unequalLogs: true,
     limitUs: LIMIT_US,
@@ -135,10 +138,10 @@ function measureDefaults(): Measured[] {
   const base = { seed: 17, trials: TRIALS, timing, rules: RAFT_RULES, slowHeartbeats: true, limitUs: 60_000_000 };
   const lossy = { ...NORMAL_NETWORK, lossPerMillion: 50_000 };
   return [
-    measure('quiet network', '', { ...base, weather: NORMAL_NETWORK, unequalLogs: false }),
-    measure('5 % of messages lost', '', { ...base, weather: lossy, unequalLogs: false }),
-    measure('slow network', '', { ...base, weather: PAPER_NETWORK, unequalLogs: false }),
-    measure('slow, two logs behind', '', { ...base, weather: PAPER_NETWORK, unequalLogs: true }),
+    measure('quiet network', '', { ...base, network: NORMAL_NETWORK, unequalLogs: false }),
+    measure('5 % of messages lost', '', { ...base, network: lossy, unequalLogs: false }),
+    measure('slow network', '', { ...base, network: PAPER_NETWORK, unequalLogs: false }),
+    measure('slow, two logs behind', '', { ...base, network: PAPER_NETWORK, unequalLogs: true }),
   ];
 }
 
@@ -163,23 +166,23 @@ function buildFigureChart(lines: readonly Line[]): CumulativeChart {
     subtitle:
       'Five servers, 1,000 trials a line (100 for 150–150 ms); part of the trials in which a new leader was elected by then.',
     description:
-      'The Raft paper’s Figure 16 from Polder’s simulator: the more random the time-outs, the sooner a leader is elected.',
+      'The Raft paper’s Figure 16 from Polder’s simulator: the more random the timeouts, the sooner a leader is elected.',
     panels: [
       panel('More randomness: fewer split votes', top, {
         fromMs: 70,
         toMs: 10_000,
         anchors: [
-          { ms: 10_000, part: 0, text: 'paper: over 10 s', line: 0, side: 'left' },
-          { ms: 287, part: 0.5, text: 'paper: median 287 ms', line: 2, side: 'right, lower' },
-          { ms: 513, part: 1, text: 'paper: worst 513 ms', line: 4, side: 'above' },
+          { ms: 10_000, fraction: 0, text: 'paper: over 10 s', line: 0, side: 'left' },
+          { ms: 287, fraction: 0.5, text: 'paper: median 287 ms', line: 2, side: 'right, lower' },
+          { ms: 513, fraction: 1, text: 'paper: worst 513 ms', line: 4, side: 'above' },
         ],
       }),
-      panel('Shorter time-outs: sooner, until messages take as long', [...lines.slice(TOP.length), ...top.slice(-1)], {
+      panel('Shorter timeouts: sooner, until messages take as long', [...lines.slice(TOP.length), ...top.slice(-1)], {
         fromMs: 8,
         toMs: 1_000,
         anchors: [
-          { ms: 152, part: 1, text: 'paper: worst 152 ms', line: 0, side: 'above' },
-          { ms: 35, part: 0, text: 'paper: mean 35 ms', line: 0, side: 'below' },
+          { ms: 152, fraction: 1, text: 'paper: worst 152 ms', line: 0, side: 'above' },
+          { ms: 35, fraction: 0, text: 'paper: mean 35 ms', line: 0, side: 'below' },
         ],
       }),
     ],
@@ -190,8 +193,8 @@ function buildFigureChart(lines: readonly Line[]): CumulativeChart {
 
 function buildDefaultsChart(lines: readonly Line[]): CumulativeChart {
   return {
-    title: 'Polder’s default time-outs: time without a leader after a crash',
-    subtitle: 'Five members, time-outs of 1 to 2 s, a heartbeat every 100 ms, pre-vote; 1,000 crashes a line.',
+    title: 'Polder’s default timeouts: time without a leader after a crash',
+    subtitle: 'Five members, timeouts of 1 to 2 s, a heartbeat every 100 ms, pre-vote; 1,000 crashes a line.',
     description:
       'With a quiet network, with lost messages, with slow messages, and with members whose logs are behind.',
     panels: [
@@ -227,18 +230,18 @@ export function formatElections(report: ElectionsReport): string {
   });
   return [
     `Figure 16 of the Raft paper: five servers, broadcast time ${report.broadcastMs.toFixed(1)} ms (${report.seconds.toFixed(0)} s)`,
-    row(['election time-outs', 'median', 'mean', 'worst']),
+    row(['election timeouts', 'median', 'mean', 'worst']),
     ...report.figure.map(line),
     '',
     'The same, median and worst, when heartbeats are as slow as votes, and with pre-vote, as Polder runs',
-    row(['election time-outs', 'figure', '', 'slow', '', 'pre-vote', '']),
+    row(['election timeouts', 'figure', '', 'slow', '', 'pre-vote', '']),
     ...variantRows,
     '',
-    'Polder’s default time-outs (1 to 2 s, heartbeat 100 ms, pre-vote): time without a leader after a crash',
+    'Polder’s default timeouts (1 to 2 s, heartbeat 100 ms, pre-vote): time without a leader after a crash',
     row(['', 'median', 'p99', 'worst']),
     ...report.defaults.map(({ name, medianMs, p99Ms, worstMs }) =>
       row([name, ...[medianMs, p99Ms, worstMs].map(formatMs)]),
     ),
-    `Trials done again because a time-out ran out before the crash: ${report.figure.reduce((sum, { repeated }) => sum + repeated, 0)}`,
+    `Trials done again because a timeout ran out before the crash: ${report.figure.reduce((sum, { repeated }) => sum + repeated, 0)}`,
   ].join('\n');
 }

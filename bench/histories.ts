@@ -44,7 +44,8 @@ export function registerHistory(pick: Pick, options: RegisterHistoryOptions): Hi
     call.done = true;
     call.result = currentValue;
     if (call.f === 'write') currentValue = call.value;
-    else if (call.f === 'cas' && (call.value as unknown[])[0] === currentValue) currentValue = (call.value as unknown[])[1];
+    else if (call.f === 'cas' && (call.value as unknown[])[0] === currentValue)
+      currentValue = (call.value as unknown[])[1];
   };
   const value = (): number => (options.values === 0 ? startedCount + 1 : 1 + pick(options.values));
   const startCall = (): void => {

@@ -73,7 +73,7 @@ class ApiServer {
     this.#client.close();
   }
 
-  async timed<Result>(kind: string, call: () => Promise<Result>): Promise<Result | null> {
+  async measure<Result>(kind: string, call: () => Promise<Result>): Promise<Result | null> {
     const startMs = performance.now();
     try {
       const answer = await call();
@@ -90,7 +90,7 @@ class ApiServer {
     const name = Buffer.from(key).toString();
     const knownRevision = this.#revisions.get(name) ?? 0n;
     const value = encoder.encode('x'.repeat(OBJECT_BYTES));
-    const answer = await this.timed(kind, () =>
+    const answer = await this.measure(kind, () =>
       this.#client.call('write', 'txn', {
         compare: [compareRevision(key, knownRevision)],
         success: [{ request: { $case: 'requestPut', value: messageOf(PutRequest, { key, value, lease }) } }],
@@ -125,7 +125,7 @@ class ApiServer {
     const seen = new Set<string>();
     for (;;) {
       const request: Partial<EtcdRequest<'range'>> = { key, rangeEnd, limit: BigInt(PAGE), revision };
-      const page = await this.timed('list page', () => this.#client.call('read', 'range', request));
+      const page = await this.measure('list page', () => this.#client.call('read', 'range', request));
       if (page === null) return null;
       revision ||= page.header?.revision ?? 0n;
       for (const pair of page.kvs) this.#check(pair, revision, seen);
@@ -147,7 +147,7 @@ class ApiServer {
   }
 
   /** Returns the total number of writes to the objects, retrying the list until every page succeeds. */
-  async writes(): Promise<number> {
+  async countWrites(): Promise<number> {
     for (;;) {
       const writes = await this.list();
       if (writes !== null) return writes;
@@ -155,7 +155,7 @@ class ApiServer {
   }
 
   async grant(): Promise<bigint> {
-    const answer = await this.timed('lease grant', () =>
+    const answer = await this.measure('lease grant', () =>
       this.#client.call('write', 'leaseGrant', { TTL: EVENT_TTL_S }),
     );
     return answer?.ID ?? 0n;
@@ -164,18 +164,18 @@ class ApiServer {
   async count(): Promise<void> {
     const key = encoder.encode('/registry/leases/');
     const request = { key, rangeEnd: afterPrefix(key), countOnly: true };
-    const answer = await this.timed('count', () => this.#client.call('read', 'range', request));
+    const answer = await this.measure('count', () => this.#client.call('read', 'range', request));
     if (answer !== null && answer.count !== BigInt(NODES))
       this.faults.push(`count: ${answer.count} instead of ${NODES}`);
   }
 
   async revision(): Promise<bigint> {
-    const answer = await this.timed('get', () => this.#client.call('read', 'range', { key: podKey(0) }));
+    const answer = await this.measure('get', () => this.#client.call('read', 'range', { key: podKey(0) }));
     return answer?.header?.revision ?? 0n;
   }
 
   async compact(revision: bigint): Promise<void> {
-    await this.timed('compact', () => this.#client.call('write', 'compact', { revision }));
+    await this.measure('compact', () => this.#client.call('write', 'compact', { revision }));
   }
 }
 
@@ -260,16 +260,17 @@ export async function benchKubernetes(
     watch.run(clients[i % MEMBERS] as GrpcClient, from, stop.signal),
   );
   const residentBytesBefore = cluster.residentBytes();
-  const written = await server.writes();
+  const written = await server.countWrites();
   await drive(server, minutes, progress);
   // Count changes by object versions, which also include writes whose response was lost.
-  const podChanges = (await server.writes()) - written;
+  const podChanges = (await server.countWrites()) - written;
 
   // Give the watches time to catch up, because the machine may be busy.
   const endMs = performance.now() + GRACE_MS;
   while (watches.some(({ events }) => events < podChanges) && performance.now() < endMs) await sleep(100);
   const incompleteWatches = watches.filter(({ events }) => events !== podChanges);
-  if (incompleteWatches.length > 0) server.faults.push(`${incompleteWatches.length} watches did not report exactly ${podChanges} changes`);
+  if (incompleteWatches.length > 0)
+    server.faults.push(`${incompleteWatches.length} watches did not report exactly ${podChanges} changes`);
   const silent = idle.filter((watch) => watch.progress === 0 || watch.events > 0);
   if (silent.length > 0) server.faults.push(`${silent.length} idle watches got no progress notification, or events`);
   const residentBytesAfter = cluster.residentBytes();
@@ -305,7 +306,9 @@ async function drive(server: ApiServer, minutes: number, progress: (line: string
     const first = second * RENEWALS_PER_SECOND;
     await Promise.all([
       runConcurrently(RENEWALS_PER_SECOND, (i) => server.write('renew node', leaseKey((first + i) % NODES))),
-      runConcurrently(CHANGES_PER_SECOND, (i) => server.write('update', podKey((second * CHANGES_PER_SECOND + i) % OBJECTS))),
+      runConcurrently(CHANGES_PER_SECOND, (i) =>
+        server.write('update', podKey((second * CHANGES_PER_SECOND + i) % OBJECTS)),
+      ),
       server.write('event', encoder.encode(`/registry/events/default/event-${second}`), lease),
       server.count(),
     ]);
@@ -335,7 +338,8 @@ async function runConcurrently(count: number, act: (i: number) => Promise<unknow
 
 function summarize(durations: readonly number[]): KubernetesReport['calls'][string] {
   const sorted = durations.toSorted((a, b) => a - b);
-  const quantileMs = (share: number): number => Math.round((sorted[Math.floor(share * (sorted.length - 1))] ?? 0) * 10) / 10;
+  const quantileMs = (share: number): number =>
+    Math.round((sorted[Math.floor(share * (sorted.length - 1))] ?? 0) * 10) / 10;
   return { count: sorted.length, p50Ms: quantileMs(0.5), p99Ms: quantileMs(0.99), maxMs: quantileMs(1) };
 }
 

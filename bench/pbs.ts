@@ -168,7 +168,9 @@ export function formatPbs({ trials, stores, figures, within }: PbsReport): strin
   for (const { name, rows, seen } of stores) {
     lines.push(`  ${name}`);
     for (const { r, w, read, write, visible } of rows) {
-      lines.push(`    R=${r} W=${w}  read ${formatFigure(read)}   write ${formatFigure(write)}   visible ${formatFigure(visible)}`);
+      lines.push(
+        `    R=${r} W=${w}  read ${formatFigure(read)}   write ${formatFigure(write)}   visible ${formatFigure(visible)}`,
+      );
     }
     for (const { afterMs, published, ours, within: isWithin } of seen) {
       const difference = `${ours >= published ? '+' : ''}${(ours - published).toFixed(1)} points`;
@@ -181,7 +183,9 @@ export function formatPbs({ trials, stores, figures, within }: PbsReport): strin
   lines.push(
     `  closed form, R=W=1: misses the last write ${(100 * missProbability(sizes)).toFixed(1)} %; within versions ${versions}`,
   );
-  lines.push(`  ${within} of ${figures} within ${100 * TAIL_TOLERANCE} % (tails) and ${PERCENTAGE_POINT_TOLERANCE} point (probabilities)`);
+  lines.push(
+    `  ${within} of ${figures} within ${100 * TAIL_TOLERANCE} % (tails) and ${PERCENTAGE_POINT_TOLERANCE} point (probabilities)`,
+  );
   return lines.join('\n');
 }
 

@@ -24,7 +24,7 @@ import { benchCpuAgainst, formatCpuAgainstTable } from './kv/cpu-against.ts';
 import { benchCpuRatio, formatCpuRatioTable } from './kv/cpu-ratio.ts';
 import { benchFailover, formatFailover, formatFailoverTable } from './kv/failover.ts';
 import { benchGrowth, formatGrowth, formatGrowthTable } from './kv/growth.ts';
-import { benchIdle, formatIdle, hadSpuriousElection, formatIdleTable } from './kv/idle.ts';
+import { benchIdle, formatIdle, formatIdleTable, hadSpuriousElection } from './kv/idle.ts';
 import { benchKv, formatKv, formatKvTable } from './kv/kv.ts';
 import { benchProfiles, formatProfiles } from './kv/profile.ts';
 import { benchReconnect, formatReconnect, formatReconnectTable } from './kv/reconnect.ts';
@@ -102,7 +102,11 @@ const BENCHMARKS: ReadonlyMap<string, Benchmark> = new Map([
     {
       usual: false,
       run: async (print, quick, options) =>
-        printReport(await benchGrowth(progress, quick, options), options.markdown ? formatGrowthTable : formatGrowth, print),
+        printReport(
+          await benchGrowth(progress, quick, options),
+          options.markdown ? formatGrowthTable : formatGrowth,
+          print,
+        ),
     },
   ],
   [
@@ -132,7 +136,10 @@ const BENCHMARKS: ReadonlyMap<string, Benchmark> = new Map([
   ['storage', { usual: false, run: async (print) => printReport(await benchStorage(progress), formatStorage, print) }],
   [
     'simulator',
-    { usual: true, run: async (print, _, options) => printReport(await benchSimulator(options), formatSimulator, print) },
+    {
+      usual: true,
+      run: async (print, _, options) => printReport(await benchSimulator(options), formatSimulator, print),
+    },
   ],
   ['anomalies', { usual: true, run: (print) => printReport(benchAnomalies(), formatAnomalies, print) }],
   ['checkers', { usual: true, run: (print) => printReport(benchCheckers(), formatCheckers, print) }],
@@ -145,12 +152,18 @@ const BENCHMARKS: ReadonlyMap<string, Benchmark> = new Map([
   ],
   [
     'balancer',
-    { usual: false, run: async (print, quick) => printReport(await benchBalancer(progress, quick), formatBalancer, print) },
+    {
+      usual: false,
+      run: async (print, quick) => printReport(await benchBalancer(progress, quick), formatBalancer, print),
+    },
   ],
   ['client', { usual: false, run: withTable(benchClient, formatClient, formatClientTable) }],
   ['queue-soak', { usual: false, run: withTable(benchQueueSoak, formatQueueSoakTable, formatQueueSoakTable) }],
   ['queue-count', { usual: false, run: withTable(benchQueueCount, formatQueueCountTable, formatQueueCountTable) }],
-  ['lab', { usual: false, run: async (print, quick) => printReport(await benchLab(progress, quick), formatLabTable, print) }],
+  [
+    'lab',
+    { usual: false, run: async (print, quick) => printReport(await benchLab(progress, quick), formatLabTable, print) },
+  ],
   ['pbs', { usual: false, run: (print, quick) => printReport(benchPbs(progress, quick), formatPbs, print) }],
   [
     'plan',
@@ -179,7 +192,11 @@ function progress(line: string): void {
   console.error(line);
 }
 
-function printReport<Report>(report: Report, format: (report: Report) => string, print: (text: string) => void): Report {
+function printReport<Report>(
+  report: Report,
+  format: (report: Report) => string,
+  print: (text: string) => void,
+): Report {
   print(format(report));
   return report;
 }
@@ -188,7 +205,8 @@ async function main(args: readonly string[]): Promise<void> {
   const { parts: named, options } = parseOptions(args);
   const { json, quick } = options;
   const unknownName = named.find((arg) => !BENCHMARKS.has(arg));
-  if (unknownName !== undefined) throw new Error(`"${unknownName}" is not a benchmark: ${[...BENCHMARKS.keys()].join(', ')}`);
+  if (unknownName !== undefined)
+    throw new Error(`"${unknownName}" is not a benchmark: ${[...BENCHMARKS.keys()].join(', ')}`);
   const print = (text: string): void => {
     if (!json) console.log(text);
   };

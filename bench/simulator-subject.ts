@@ -8,7 +8,7 @@ import type { CampaignReport } from '@polder/core/simulation';
 import type { Seeds } from './checkouts.ts';
 
 /** The work done in one timed slice of the benchmark, and the CPU time that all threads used for it. */
-export interface Turn {
+export interface Slice {
   /** Number of delivered frames, fired timers, completed disk operations and client requests. */
   readonly events: number;
   readonly simulatedUs: number;
@@ -72,6 +72,6 @@ process.on('message', (seeds: Seeds) => {
   const { events, simulatedUs, violations } = search.run(seeds);
   const { user, system } = process.cpuUsage(cpuAtStart);
   if (violations.length > 0) throw new Error(`seed ${violations[0]?.seed}: ${violations[0]?.sentence}`);
-  process.send?.({ events, simulatedUs, cpuUs: user + system } satisfies Turn);
+  process.send?.({ events, simulatedUs, cpuUs: user + system } satisfies Slice);
 });
 process.send?.('ready');

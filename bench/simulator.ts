@@ -2,7 +2,7 @@
 import { resolve } from 'node:path';
 import { runAlternating } from './checkouts.ts';
 import { type BenchOptions, selectNames } from './options.ts';
-import type { Row, Turn } from './simulator-subject.ts';
+import type { Row, Slice } from './simulator-subject.ts';
 
 /** `seeds` is chosen so that one slice takes about a third of a second. */
 const ROWS: Readonly<Record<Row, { readonly title: string; readonly seeds: number }>> = {
@@ -10,7 +10,7 @@ const ROWS: Readonly<Record<Row, { readonly title: string; readonly seeds: numbe
   paxos: { title: 'general search of Multi-Paxos', seeds: 3 },
   pbft: { title: 'general search of PBFT', seeds: 8 },
   registers: { title: 'general search of the registers', seeds: 2 },
-  production: { title: 'Raft with production’s time-outs', seeds: 4 },
+  production: { title: 'Raft with production’s timeouts', seeds: 4 },
   idle: { title: 'idle Raft cluster', seeds: 5 },
 };
 
@@ -34,16 +34,24 @@ export async function benchSimulator({ quick, against, rows }: BenchOptions): Pr
   const sliceCounts = quick ? { warmUps: 2, counted: 4 } : { warmUps: 15, counted: 15 };
   const report: Measurement[] = [];
   for (const row of selectNames(Object.keys(ROWS) as Row[], rows, '--row')) {
-    const slices = await runAlternating<Turn>({ subject, args: [row], against, seeds: ROWS[row].seeds, ...sliceCounts });
+    const slices = await runAlternating<Slice>({
+      subject,
+      args: [row],
+      against,
+      seeds: ROWS[row].seeds,
+      ...sliceCounts,
+    });
     const [current = [], baseline = []] = slices;
-    const ratios = baseline.map((slice, i) => computeSpeed([current[i] as Turn]).eventsPerSecond / computeSpeed([slice]).eventsPerSecond);
+    const ratios = baseline.map(
+      (slice, i) => computeSpeed([current[i] as Slice]).eventsPerSecond / computeSpeed([slice]).eventsPerSecond,
+    );
     report.push({ row, speeds: slices.map(computeSpeed), ratios: ratios.sort((a, b) => a - b) });
   }
   return report;
 }
 
-function computeSpeed(slices: readonly Turn[]): Speed {
-  const sum = (name: keyof Turn): number => slices.reduce((total, slice) => total + slice[name], 0);
+function computeSpeed(slices: readonly Slice[]): Speed {
+  const sum = (name: keyof Slice): number => slices.reduce((total, slice) => total + slice[name], 0);
   return {
     eventsPerSecond: (1e6 * sum('events')) / sum('cpuUs'),
     simulatedPerSecond: sum('simulatedUs') / sum('cpuUs'),

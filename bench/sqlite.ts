@@ -30,8 +30,8 @@ export interface SqliteReport {
 
 interface Workload {
   readonly what: string;
-  readonly onTrio: (trio: Trio, forMs: number) => Promise<number>;
-  readonly onPlain: (localSqlite: LocalSqlite, forMs: number) => number;
+  readonly runOnCluster: (trio: Trio, forMs: number) => Promise<number>;
+  readonly runOnLocal: (localSqlite: LocalSqlite, forMs: number) => number;
 }
 
 async function transactionsPerSecond(trio: Trio, callers: number, forMs: number): Promise<number> {
@@ -39,7 +39,9 @@ async function transactionsPerSecond(trio: Trio, callers: number, forMs: number)
   return latenciesMs.length / seconds;
 }
 
-function requireSqliteOperations({ leader: { reads, writeRandom } }: Trio): Required<Pick<Embedded, 'reads' | 'writeRandom'>> {
+function requireSqliteOperations({
+  leader: { reads, writeRandom },
+}: Trio): Required<Pick<Embedded, 'reads' | 'writeRandom'>> {
   if (reads === undefined || writeRandom === undefined) throw new Error('this member runs SQLite');
   return { reads, writeRandom };
 }
@@ -48,21 +50,25 @@ const WORKLOADS: readonly Workload[] = [
   ...CALLERS.map(
     (callers): Workload => ({
       what: `transactions, ${callers} in flight`,
-      onTrio: (trio, forMs) => transactionsPerSecond(trio, callers, forMs),
-      onPlain: (localSqlite, forMs) => localSqlite.writesPerSecond(forMs),
+      runOnCluster: (trio, forMs) => transactionsPerSecond(trio, callers, forMs),
+      runOnLocal: (localSqlite, forMs) => localSqlite.writesPerSecond(forMs),
     }),
   ),
   {
     what: 'random keys, 64 in flight',
-    onTrio: (trio, forMs) =>
-      transactionsPerSecond({ ...trio, leader: { ...trio.leader, write: requireSqliteOperations(trio).writeRandom } }, 64, forMs),
-    onPlain: (localSqlite, forMs) => localSqlite.randomWritesPerSecond(forMs),
+    runOnCluster: (trio, forMs) =>
+      transactionsPerSecond(
+        { ...trio, leader: { ...trio.leader, write: requireSqliteOperations(trio).writeRandom } },
+        64,
+        forMs,
+      ),
+    runOnLocal: (localSqlite, forMs) => localSqlite.randomWritesPerSecond(forMs),
   },
   ...[false, true].map(
     (local): Workload => ({
       what: local ? 'local reads' : 'linearizable reads, 64 in flight',
-      onTrio: (trio, forMs) => readsPerSecond(requireSqliteOperations(trio).reads, local ? { local } : {}, forMs),
-      onPlain: (localSqlite, forMs) => localSqlite.readsPerSecond(forMs),
+      runOnCluster: (trio, forMs) => readsPerSecond(requireSqliteOperations(trio).reads, local ? { local } : {}, forMs),
+      runOnLocal: (localSqlite, forMs) => localSqlite.readsPerSecond(forMs),
     }),
   ),
 ];
@@ -83,10 +89,13 @@ export async function benchSqlite(
     for (const trio of trios) await measureSlice(trio, 64, 3 * sliceMs);
     for (let round = 1; round <= rounds; round++) {
       progress(`measuring round ${round}`);
-      for (const { onTrio, onPlain, rates, ratios } of samples) {
-        const rate = await onTrio(ownCluster, sliceMs);
+      for (const { runOnCluster, runOnLocal, rates, ratios } of samples) {
+        const rate = await runOnCluster(ownCluster, sliceMs);
         rates.push(rate);
-        ratios.push(rate / (otherCluster === undefined ? onPlain(localSqlite, sliceMs) : await onTrio(otherCluster, sliceMs)));
+        ratios.push(
+          rate /
+            (otherCluster === undefined ? runOnLocal(localSqlite, sliceMs) : await runOnCluster(otherCluster, sliceMs)),
+        );
       }
     }
   } finally {
@@ -112,7 +121,8 @@ async function readsPerSecond(
   const endMs = performance.now() + forMs;
   let count = 0;
   const read = async (): Promise<void> => {
-    for (; performance.now() < endMs; count++) await db.read((sql) => sql.prepare(READ_QUERY).get(count % 10_000), readOptions);
+    for (; performance.now() < endMs; count++)
+      await db.read((sql) => sql.prepare(READ_QUERY).get(count % 10_000), readOptions);
   };
   await Promise.all(Array.from({ length: 64 }, read));
   return (count * 1_000) / forMs;

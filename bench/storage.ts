@@ -57,7 +57,7 @@ export async function benchStorage(progress: (line: string) => void): Promise<St
   await killMember(member);
   const restartedMs = performance.now();
   cluster.startMember(member);
-  await cluster.untilServing(member);
+  await cluster.waitUntilServing(member);
   const restartMs = performance.now() - restartedMs;
   const readUs = await measureReadUs(member, keys);
   const restarted = readMemory(member);

@@ -28,7 +28,10 @@ export function wingGong(
   );
   const events: { timestamp: number; operation: number; returns: boolean }[] = [];
   for (const [operation, { invokedAt, completedAt }] of operations.entries()) {
-    events.push({ timestamp: invokedAt, operation, returns: false }, { timestamp: completedAt, operation, returns: true });
+    events.push(
+      { timestamp: invokedAt, operation, returns: false },
+      { timestamp: completedAt, operation, returns: true },
+    );
   }
   events.sort((a, b) => (a.timestamp < b.timestamp ? -1 : a.timestamp > b.timestamp ? 1 : a.operation - b.operation));
   const head: ListNode = { operation: -1, returns: false, previous: null, next: null, match: null };

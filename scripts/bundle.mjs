@@ -1,5 +1,5 @@
 // Bundles the CLI's compiled modules so that members start quickly (see packages/cli/src/start.ts).
-// 
+//
 // The output is ASCII-only CommonJS: it starts faster than ES modules, and V8 stores ASCII source in half the memory.
 import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join, relative, sep } from 'node:path';
@@ -19,7 +19,10 @@ const loadCompiledModules = {
   load(id) {
     if (!id.startsWith(packages)) return null;
     const modulePath = relative(target, id).split(sep).join('/');
-    const code = readFileSync(id, 'utf8').replaceAll('import.meta.url', `new URL('${modulePath}', import.meta.url).href`);
+    const code = readFileSync(id, 'utf8').replaceAll(
+      'import.meta.url',
+      `new URL('${modulePath}', import.meta.url).href`,
+    );
     return { code, map: existsSync(`${id}.map`) ? readFileSync(`${id}.map`, 'utf8') : null };
   },
 };

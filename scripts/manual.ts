@@ -17,7 +17,7 @@ import {
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import type { Site } from './manual-config.ts';
-import { addressOf, type Repository, relinked, repositoryOf } from './repository.ts';
+import { buildFileUrl, type Repository, readRepository, rewriteLinks } from './repository.ts';
 
 const VITEPRESS = 'vitepress@1.6.4';
 const ROOT = dirname(import.meta.dirname);
@@ -36,17 +36,18 @@ export function copyPages(folder: string, repository: Repository): Site['titles'
   const pages = ['README.md', 'CHANGELOG.md', 'CONTRIBUTING.md', ...docs.map((name) => `docs/${name}`)];
   const mapTarget = (path: string, isImage: boolean): string => {
     if (pages.includes(path)) return `./${toPageName(path)}.md`;
-    if (!isImage) return addressOf(repository, path, false);
+    if (!isImage) return buildFileUrl(repository, path, false);
     cpSync(join(ROOT, path), join(folder, path));
     return `./${path}`;
   };
-  for (const path of pages) writeFileSync(join(folder, `${toPageName(path)}.md`), relinked(path, read(path), mapTarget));
+  for (const path of pages)
+    writeFileSync(join(folder, `${toPageName(path)}.md`), rewriteLinks(path, read(path), mapTarget));
   const readTitle = (path: string) => /^# (.+)$/m.exec(read(path))?.[1]?.replaceAll('`', '') ?? toPageName(path);
   return Object.fromEntries(pages.map((path) => [toPageName(path), readTitle(path)]));
 }
 
 function main(): void {
-  const repository = repositoryOf(process.env);
+  const repository = readRepository(process.env);
   const lab = existsSync(join(SITE, 'index.html')) ? read('dist/site/index.html') : '';
   const [, home] = /rel="canonical" href="([^"]*)"/.exec(lab) ?? [];
   if (repository === null || home === undefined) {

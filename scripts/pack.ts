@@ -7,7 +7,7 @@ import { execFileSync } from 'node:child_process';
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
-import { addressOf, type Repository, relinked, repositoryOf } from './repository.ts';
+import { buildFileUrl, type Repository, readRepository, rewriteLinks } from './repository.ts';
 
 const ROOT = dirname(import.meta.dirname);
 /** The packages in dependency order, so that each can be installed as soon as it is published. */
@@ -24,7 +24,7 @@ export function pack(folder: string, repository: Repository | null): string[] {
     const copy = mkdtempSync(join(tmpdir(), 'polder-pack-'));
     try {
       cpSync(join(ROOT, directory), copy, { recursive: true, filter: (path) => basename(path) !== 'node_modules' });
-      if (repository !== null) addAddresses(copy, directory, repository);
+      if (repository !== null) addRepositoryLinks(copy, directory, repository);
       const args = ['pack', '--silent', '--ignore-scripts', '--pack-destination', folder];
       const packed = execFileSync('npm', args, { cwd: copy, encoding: 'utf8', timeout: TIMEOUT_MS }).trim();
       const file = join(folder, `${index + 1}-${packed}`);
@@ -40,7 +40,7 @@ export function pack(folder: string, repository: Repository | null): string[] {
  * Adds the `repository` field and absolute README links to a package's copy. `directory` is the package's path in the
  * repository.
  */
-export function addAddresses(copy: string, directory: string, repository: Repository): void {
+export function addRepositoryLinks(copy: string, directory: string, repository: Repository): void {
   const editFile = (name: string, transform: (text: string) => string) =>
     writeFileSync(join(copy, name), transform(readFileSync(join(copy, name), 'utf8')));
   editFile('package.json', (text) => {
@@ -48,12 +48,12 @@ export function addAddresses(copy: string, directory: string, repository: Reposi
     return `${JSON.stringify({ ...(JSON.parse(text) as object), repository: field }, null, 2)}\n`;
   });
   editFile('README.md', (text) =>
-    relinked(`${directory}/README.md`, text, (path, isImage) => addressOf(repository, path, isImage)),
+    rewriteLinks(`${directory}/README.md`, text, (path, isImage) => buildFileUrl(repository, path, isImage)),
   );
 }
 
 if (process.argv[1] === import.meta.filename) {
   const folder = join(ROOT, 'dist/packages');
   rmSync(folder, { recursive: true, force: true });
-  console.log(pack(folder, repositoryOf(process.env)).join('\n'));
+  console.log(pack(folder, readRepository(process.env)).join('\n'));
 }

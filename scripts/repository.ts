@@ -11,7 +11,7 @@ export interface Repository {
 }
 
 /** Returns null if GITHUB_REPOSITORY is not set. */
-export function repositoryOf(environment: NodeJS.ProcessEnv): Repository | null {
+export function readRepository(environment: NodeJS.ProcessEnv): Repository | null {
   const { GITHUB_REPOSITORY: name = '', GITHUB_SERVER_URL: server, GITHUB_SHA: commit } = environment;
   if (name === '') return null;
   if (!/^[\w-]+\/[\w.-]+$/.test(name)) {
@@ -21,7 +21,7 @@ export function repositoryOf(environment: NodeJS.ProcessEnv): Repository | null 
 }
 
 /** Returns the URL of a file or folder. For a folder, GitHub redirects from `blob` to `tree`. */
-export function addressOf({ url, commit }: Repository, path: string, isImage: boolean): string {
+export function buildFileUrl({ url, commit }: Repository, path: string, isImage: boolean): string {
   return `${url}/${isImage ? 'raw' : 'blob'}/${commit}/${path}`;
 }
 
@@ -29,9 +29,15 @@ export function addressOf({ url, commit }: Repository, path: string, isImage: bo
  * Rewrites the relative links of the Markdown page at `path`. `mapTarget` receives each link's path from the repository
  * root, and returns the new target. Anchors and code are not changed.
  */
-export function relinked(path: string, page: string, mapTarget: (path: string, isImage: boolean) => string): string {
+export function rewriteLinks(
+  path: string,
+  page: string,
+  mapTarget: (path: string, isImage: boolean) => string,
+): string {
   const codeOrLink = /^ *```[\s\S]*?^ *```|`[^`\n]*`|(!\[[^\]]*)?\]\((?![a-z]+:)([^)\s#]+)(#[^)\s]*)?\)/gm;
   return page.replace(codeOrLink, (found, image: string = '', link?: string, anchor: string = '') =>
-    link === undefined ? found : `${image}](${mapTarget(posix.join(posix.dirname(path), link), image !== '')}${anchor})`,
+    link === undefined
+      ? found
+      : `${image}](${mapTarget(posix.join(posix.dirname(path), link), image !== '')}${anchor})`,
   );
 }

@@ -14,7 +14,7 @@ export interface Line {
 export interface Anchor {
   readonly ms: number;
   /** Fraction of the trials, from 0 to 1. */
-  readonly part: number;
+  readonly fraction: number;
   readonly text: string;
   /** Index of the line whose colour the marker uses. */
   readonly line: number;
@@ -98,17 +98,19 @@ function drawPanel({ title, lines, anchors, fromMs, toMs }: Panel, topPx: number
     parts.push(drawLine(line, scale, yPx, pickColour(i, lines.length)));
   }
   parts.push(...anchors.map((anchor) => drawAnchor(anchor, scale, yPx, pickColour(anchor.line, lines.length))));
-  parts.push(...lines.map((line, i) => drawLegendEntry(line, toMs, plotTopPx + 8 + i * 38, pickColour(i, lines.length))));
+  parts.push(
+    ...lines.map((line, i) => drawLegendEntry(line, toMs, plotTopPx + 8 + i * 38, pickColour(i, lines.length))),
+  );
   return parts.join('\n');
 }
 
 function drawAnchor(
-  { ms, part, text, side }: Anchor,
+  { ms, fraction, text, side }: Anchor,
   scale: LogScale,
   yPx: (part: number) => number,
   colour: string,
 ): string {
-  const [x, y] = [roundPx(positionPx(scale, ms)), yPx(part)];
+  const [x, y] = [roundPx(positionPx(scale, ms)), yPx(fraction)];
   const shape = `<path d="M${x} ${y - 6}l6 6l-6 6l-6-6z" fill="#fff" stroke="${colour}" stroke-width="2"/>`;
   const [css, dx, dy] = LABEL_OFFSETS[side];
   return `${shape}<text class="${css}" x="${x + dx}" y="${y + dy}" style="fill:${colour}">${escapeMarkup(text)}</text>`;

@@ -1,6 +1,6 @@
 /** Measures gets and puts of several clients in alternating rounds. */
 import { type Measure, type Measured, measureAlternating, summarize, warmUpByCount } from '../kv/kv.ts';
-import { OPERATIONS, type Operation, SUBJECTS, type Subject } from './orders.ts';
+import { OPERATIONS, type Operation, SUBJECTS, type Subject } from './commands.ts';
 import { SubjectProcess } from './subject.ts';
 
 const FULL_PLAN = { callers: [1, 16, 64], rounds: 3, sliceMs: 500 } as const;
@@ -23,7 +23,7 @@ export async function benchCalls(
   const plan = quick ? QUICK_PLAN : FULL_PLAN;
   const subjects = await Promise.all(SUBJECTS.map((subject) => SubjectProcess.start(subject, endpoint)));
   const createMeasures = (operation: Operation, callers: number): Measure[] =>
-    subjects.map((subject) => (durationMs) => subject.order('load', { operation, callers, durationMs }));
+    subjects.map((subject) => (durationMs) => subject.send('load', { operation, callers, durationMs }));
   progress('client: warming up');
   // Puts come first, so that the gets find their keys.
   for (const operation of OPERATIONS.toReversed()) {

@@ -1,6 +1,6 @@
 /** The queues under comparison: Polder's on three members, and BullMQ on one Redis. */
 import { Cluster } from '../kv/cluster.ts';
-import type { QueueCommands, QueueSubject } from './orders.ts';
+import type { QueueCommands, QueueSubject } from './commands.ts';
 import { Redis } from './redis.ts';
 import { SubjectProcess } from './subject.ts';
 

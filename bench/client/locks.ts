@@ -23,7 +23,7 @@ export interface LocksRow {
 
 interface Contender {
   /** Resolves when this process has the lock. */
-  readonly holds: Promise<unknown>;
+  readonly acquired: Promise<unknown>;
   release(): void;
 }
 
@@ -33,10 +33,13 @@ export async function benchLocks(
   quick: boolean,
 ): Promise<LocksRow[]> {
   const store = await connect([endpoint], { timeout: '30s' });
-  const [firstClient, secondClient] = [await SubjectProcess.start('polder', endpoint), await SubjectProcess.start('polder', endpoint)];
+  const [firstClient, secondClient] = [
+    await SubjectProcess.start('polder', endpoint),
+    await SubjectProcess.start('polder', endpoint),
+  ];
   const startPolderContender = (round: number): Contender => {
     const client = round % 2 === 0 ? firstClient : secondClient;
-    return { holds: client.order('lock', 'locks/polder'), release: () => void client.order('release', null) };
+    return { acquired: client.send('lock', 'locks/polder'), release: () => void client.send('release', null) };
   };
   const rounds = quick ? QUICK_ROUNDS : ROUNDS;
   progress('client: locks');
@@ -57,13 +60,13 @@ async function measureHandOvers(
 ): Promise<number[]> {
   const durationsMs: number[] = [];
   let holder = startContender(0);
-  await holder.holds;
+  await holder.acquired;
   for (let round = 1; round <= rounds; round++) {
     const next = startContender(round);
     await waitUntilQueued(store, name);
     const startMs = performance.now();
     holder.release();
-    await next.holds;
+    await next.acquired;
     durationsMs.push(performance.now() - startMs);
     holder = next;
     await sleep(SETTLE_MS);
@@ -89,7 +92,7 @@ function startEtcdctlLock(endpoint: string, name: string): Contender {
   track(handle);
   child.once('exit', () => untrack(handle));
   return {
-    holds: once(child.stdout as NonNullable<ChildProcess['stdout']>, 'data'),
+    acquired: once(child.stdout as NonNullable<ChildProcess['stdout']>, 'data'),
     release: () => void child.kill('SIGINT'),
   };
 }

@@ -33,12 +33,12 @@ export async function benchQueueCount(
     progress(`queue-count: ${formatInteger(queues)} queues`);
     const cluster = await Cluster.start({ name: 'polder', members: 1 });
     const client = await SubjectProcess.startQueue('polder', cluster.addresses.join());
-    const before = await client.order('usage', null);
+    const before = await client.send('usage', null);
     const cpuBeforeMs = cluster.cpuMs();
-    const start = await client.order('startQueues', queues);
+    const start = await client.send('startQueues', queues);
     const cpuStartedMs = cluster.cpuMs();
-    const after = await client.order('usage', null);
-    const idle = await client.order('idle', IDLE_MS);
+    const after = await client.send('usage', null);
+    const idle = await client.send('idle', IDLE_MS);
     rows.push({
       queues,
       startSeconds: start.seconds,

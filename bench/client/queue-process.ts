@@ -10,7 +10,7 @@ import {
   type QueueSubject,
   serveCommands,
   type Timing,
-} from './orders.ts';
+} from './commands.ts';
 import { measureUsage, startFlow, startQueues } from './queue-service.ts';
 
 /** 100 bytes as JSON. */
@@ -57,7 +57,9 @@ async function connectPolderWorkers(endpoints: string, backlog: Backlog): Promis
         if (++done === jobs) stopAll();
       };
       await Promise.all(
-        stores.map((store, index) => store.queue(queue).work(handleJob, { concurrency, signal: stopControllers[index]?.signal })),
+        stores.map((store, index) =>
+          store.queue(queue).work(handleJob, { concurrency, signal: stopControllers[index]?.signal }),
+        ),
       );
       clearTimeout(timer);
       return done;
@@ -180,7 +182,8 @@ serveCommands<QueueCommands>({
   },
   fill: async ({ queue, jobs, atOnce }) => {
     const [timing] = await measure(async () => {
-      for (let remaining = jobs; remaining > 0; remaining -= atOnce) await library.addMany(queue, Math.min(remaining, atOnce));
+      for (let remaining = jobs; remaining > 0; remaining -= atOnce)
+        await library.addMany(queue, Math.min(remaining, atOnce));
     });
     return timing;
   },

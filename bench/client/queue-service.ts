@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { ClientError, connect, type Job } from '@polder/client';
-import type { Usage } from './orders.ts';
+import type { Usage } from './commands.ts';
 
 const ADD_EVERY_MS = 100;
 const WORKERS = 4;

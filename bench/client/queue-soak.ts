@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Cluster } from '../kv/cluster.ts';
 import { formatCompact, formatInteger, markdownTable } from '../markdown.ts';
 import type { BenchOptions } from '../options.ts';
-import type { Usage } from './orders.ts';
+import type { Usage } from './commands.ts';
 import { SubjectProcess } from './subject.ts';
 
 const MEMBERS = 3;
@@ -43,7 +43,7 @@ export async function benchQueueSoak(
   const flagsOf = (): string[] => ['--auto-compaction-retention', RETENTION];
   const cluster = await Cluster.start({ name: 'polder', members: MEMBERS, flagsOf });
   const client = await SubjectProcess.startQueue('polder', cluster.addresses.join());
-  await client.order('startFlow', JOBS_PER_SECOND);
+  await client.send('startFlow', JOBS_PER_SECOND);
   const startMs = performance.now();
   const periods: SoakReport['periods'][number][] = [];
   for (let period = 1; period <= PERIODS; period++) {
@@ -51,8 +51,8 @@ export async function benchQueueSoak(
     do {
       await sleep(SAMPLE_INTERVAL_MS);
       samples.push({
-        ...(await client.order('usage', null)),
-        storedBytes: (await client.order('storedBytes', null)) ?? 0,
+        ...(await client.send('usage', null)),
+        storedBytes: (await client.send('storedBytes', null)) ?? 0,
         diskBytes: cluster.diskBytes() / MEMBERS,
         memberResidentBytes: Math.max(...cluster.residentBytes()),
       });

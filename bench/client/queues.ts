@@ -1,8 +1,8 @@
 /** Compares Polder's queue on three members with BullMQ on one Redis, in alternating rounds. */
 import { median } from '../kv/kv.ts';
 import type { BenchOptions } from '../options.ts';
+import type { JobBatch, QueueSubject } from './commands.ts';
 import { type QueueUnderTest, startComparedQueues, stopComparedQueues } from './contenders.ts';
-import type { JobBatch, QueueSubject } from './orders.ts';
 import { redisVersion } from './redis.ts';
 import { benchWorkers, selectShapes, type WorkersRow } from './workers.ts';
 
@@ -114,8 +114,8 @@ async function measureAlternating(
 
 async function measureRound({ client, servers }: QueueUnderTest, jobs: JobBatch): Promise<QueueFigures> {
   const beforeMs = servers.cpuMs();
-  const added = await client.order('add', jobs);
-  const done = await client.order('work', jobs);
+  const added = await client.send('add', jobs);
+  const done = await client.send('work', jobs);
   const cpuMs = servers.cpuMs() - beforeMs + added.cpuMs + done.cpuMs;
   return {
     addedPerSecond: jobs.jobs / added.seconds,
@@ -125,7 +125,7 @@ async function measureRound({ client, servers }: QueueUnderTest, jobs: JobBatch)
 }
 
 async function fillBacklog({ subject, client, servers }: QueueUnderTest, jobs: JobBatch): Promise<BacklogRow> {
-  const { seconds } = await client.order('fill', jobs);
+  const { seconds } = await client.send('fill', jobs);
   const resident = servers.residentBytes();
   const diskMb = servers.diskBytes() / resident.length / 1e6;
   return { subject, jobs: jobs.jobs, seconds, residentMb: Math.max(...resident) / 1e6, diskMb };

@@ -3,7 +3,7 @@
  * benchmark.
  */
 import type { Slice } from '../kv/load.ts';
-import { type Commands, KEYS, type Subject, serveCommands, VALUE_BYTES } from './orders.ts';
+import { type Commands, KEYS, type Subject, serveCommands, VALUE_BYTES } from './commands.ts';
 import { openClient } from './subjects.ts';
 
 const [subject, endpoint = ''] = process.argv.slice(2);

@@ -4,7 +4,7 @@ import { fileURLToPath } from 'node:url';
 import { tiedToParent } from '@polder/test-support/child-processes';
 import { readResidentBytes } from '../kv/cluster.ts';
 import { track, untrack } from '../kv/running.ts';
-import type { ResponseOf, Commands, RequestOf, QueueCommands, QueueSubject, Subject } from './orders.ts';
+import type { Commands, QueueCommands, QueueSubject, RequestOf, ResponseOf, Subject } from './commands.ts';
 
 /** A handle to a client that runs in a child process. */
 export class SubjectProcess<CommandMap = Commands> {
@@ -36,7 +36,10 @@ export class SubjectProcess<CommandMap = Commands> {
   }
 
   /** Sends a command. Only one may be in flight. */
-  order<Type extends keyof CommandMap>(type: Type, request: RequestOf<CommandMap[Type]>): Promise<ResponseOf<CommandMap[Type]>> {
+  send<Type extends keyof CommandMap>(
+    type: Type,
+    request: RequestOf<CommandMap[Type]>,
+  ): Promise<ResponseOf<CommandMap[Type]>> {
     this.#child.send([type, request]);
     return this.#nextResponse() as Promise<ResponseOf<CommandMap[Type]>>;
   }

@@ -3,7 +3,7 @@ import { credentials, Client as GrpcJsClient } from '@grpc/grpc-js';
 import { connect } from '@polder/client';
 import { PutRequest, PutResponse, RangeRequest, RangeResponse } from '@polder/client/generated/etcdserverpb/rpc';
 import { Etcd3 } from 'etcd3';
-import type { Subject } from './orders.ts';
+import type { Subject } from './commands.ts';
 
 export interface Client {
   get(key: string): Promise<unknown>;

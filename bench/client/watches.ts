@@ -1,7 +1,7 @@
 /** Measures the time and client memory needed to open one watch for each of many keys. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect, put } from '@polder/client';
-import type { Subject } from './orders.ts';
+import type { Subject } from './commands.ts';
 import { SubjectProcess } from './subject.ts';
 
 const KEY_COUNT = 10_000;
@@ -42,10 +42,11 @@ async function measureWatches(subject: Subject, endpoint: string, keys: number):
   const prefix = `watched/${subject}/`;
   const startMs = performance.now();
   const endMs = startMs + LIMIT_MS;
-  const allEventsReceived = client.order('watch', { prefix, keys });
+  const allEventsReceived = client.send('watch', { prefix, keys });
   const watchedMs = (await waitForWatchCount(endpoint, keys, endMs)) ? performance.now() - startMs : null;
   const residentMb = (client.residentBytes() - residentBytesBefore) / 1e6;
-  const heardMs = watchedMs === null ? null : await measureUntilDone(allEventsReceived, endMs, () => putAll(endpoint, prefix, keys));
+  const heardMs =
+    watchedMs === null ? null : await measureUntilDone(allEventsReceived, endMs, () => putAll(endpoint, prefix, keys));
   allEventsReceived.catch(() => undefined);
   await client.stop();
   // Waits until the server has dropped these watches, before the next client starts.
@@ -53,7 +54,11 @@ async function measureWatches(subject: Subject, endpoint: string, keys: number):
   return { subject, keys, watchedMs, residentMb, heardMs };
 }
 
-async function measureUntilDone(done: Promise<unknown>, endMs: number, start: () => Promise<void>): Promise<number | null> {
+async function measureUntilDone(
+  done: Promise<unknown>,
+  endMs: number,
+  start: () => Promise<void>,
+): Promise<number | null> {
   const startMs = performance.now();
   await start();
   const isDone = await Promise.race([done, sleep(Math.max(0, endMs - performance.now()), false, { ref: false })]);

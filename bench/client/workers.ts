@@ -4,8 +4,8 @@
  */
 import { median } from '../kv/kv.ts';
 import { type BenchOptions, selectNames } from '../options.ts';
+import type { Backlog } from './commands.ts';
 import type { QueueUnderTest } from './contenders.ts';
-import type { Backlog } from './orders.ts';
 
 /** `target` is the minimum throughput relative to BullMQ. BullMQ runs every setup without job groups. */
 const WORKER_SETUPS = {
@@ -93,13 +93,13 @@ export async function benchWorkers(
 }
 
 async function drain({ client, servers }: QueueUnderTest, backlog: Backlog): Promise<DrainFigures> {
-  const bytesBefore = await client.order('storedBytes', null);
-  await client.order('prepare', backlog);
+  const bytesBefore = await client.send('storedBytes', null);
+  await client.send('prepare', backlog);
   const cpuBeforeMs = servers.cpuMs();
-  const { done, seconds, cpuMs, bytesRead } = await client.order('drain', null);
+  const { done, seconds, cpuMs, bytesRead } = await client.send('drain', null);
   const serverCpuMs = servers.cpuMs() - cpuBeforeMs;
-  await client.order('disconnect', null);
-  const bytesAfter = await client.order('storedBytes', null);
+  await client.send('disconnect', null);
+  const bytesAfter = await client.send('storedBytes', null);
   const hasHistory = bytesBefore !== null && bytesAfter !== null && done >= backlog.jobs;
   return {
     donePerSecond: done / seconds,

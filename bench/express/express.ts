@@ -34,6 +34,8 @@ export function formatExpress({ totals: [current, other], ratios }: ExpressRepor
     `${computeSpeed(round).toFixed(2)} virtual seconds and ${Math.round((1e6 * round.operations) / round.cpuUs)} operations per second of CPU time`;
   const first = `an Express service runs at ${describe(current as Round)}`;
   if (current === undefined || other === undefined) return first;
-  const [ratio, minRatio, maxRatio] = [computeSpeed(current) / computeSpeed(other), ratios[0], ratios.at(-1)].map((it) => it?.toFixed(2));
+  const [ratio, minRatio, maxRatio] = [computeSpeed(current) / computeSpeed(other), ratios[0], ratios.at(-1)].map(
+    (it) => it?.toFixed(2),
+  );
   return `${first}\nthat is ${ratio} times the other checkout's ${describe(other)}; ${minRatio} to ${maxRatio} in ${ratios.length} pairs`;
 }

@@ -47,5 +47,8 @@ async function runRound(seeds: { readonly from: number; readonly seeds: number }
   return { simulatedUs, operations: operations.ok, cpuUs: user + system };
 }
 
-process.on('message', (seeds: Parameters<typeof runRound>[0]) => void runRound(seeds).then((round) => process.send?.(round)));
+process.on(
+  'message',
+  (seeds: Parameters<typeof runRound>[0]) => void runRound(seeds).then((round) => process.send?.(round)),
+);
 process.send?.('ready');

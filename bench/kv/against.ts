@@ -2,7 +2,7 @@
 import { loadavg } from 'node:os';
 import { formatCompact, formatInteger, markdownTable } from '../markdown.ts';
 import { type BenchOptions, selectNames } from '../options.ts';
-import { prepareWatchedPuts, measureWatchedPuts } from '../size/size.ts';
+import { measureWatchedPuts, prepareWatchedPuts } from '../size/size.ts';
 import { type Cost, Subject } from '../size/subject.ts';
 import { Cluster } from './cluster.ts';
 import { type Measured, measureAlternating, median, summarize, warmUpByCount } from './kv.ts';
@@ -72,12 +72,17 @@ async function measureOnFreshClusters(
   const starts: Slices[] = [];
   while (starts.length < plan.starts) {
     starts.push(
-      await (row === 'small' ? measureSmallValues(checkouts, plan) : measureLargeValues(checkouts, LARGE_BYTES[row], plan)),
+      await (row === 'small'
+        ? measureSmallValues(checkouts, plan)
+        : measureLargeValues(checkouts, LARGE_BYTES[row], plan)),
     );
   }
   const summarizeSide = (title: string, side: 0 | 1): Measured =>
     summarize(starts.flatMap((each) => each.get(title)?.[side] ?? []));
-  return [...(starts[0]?.keys() ?? [])].map((title) => ({ title, pair: [summarizeSide(title, 0), summarizeSide(title, 1)] }));
+  return [...(starts[0]?.keys() ?? [])].map((title) => ({
+    title,
+    pair: [summarizeSide(title, 0), summarizeSide(title, 1)],
+  }));
 }
 
 function measureSmallValues(checkouts: Checkouts, plan: Plan): Promise<Slices> {
@@ -154,7 +159,10 @@ async function measureLatencies(checkouts: Checkouts, { rounds }: Plan): Promise
     return [median(ms[0]), median(ms[1])];
   };
   const times = [
-    { title: 'longest wait of a put beside 2,000 puts and 1,000 watches', ms: await measureMedianMs(3 * rounds, measureWatchedPuts) },
+    {
+      title: 'longest wait of a put beside 2,000 puts and 1,000 watches',
+      ms: await measureMedianMs(3 * rounds, measureWatchedPuts),
+    },
     { title: 'restart of a single member', ms: await measureMedianMs(rounds, (subject) => subject.restart()) },
   ];
   for (const subject of subjects) await subject.stop();

@@ -52,7 +52,7 @@ export class Cluster extends ProcessCluster {
   /** Returns once every member has acknowledged a put. */
   static async start(options: ClusterOptions): Promise<Cluster> {
     const cluster = await Cluster.spawn(options);
-    for (const member of cluster.members) await cluster.untilServing(member);
+    for (const member of cluster.members) await cluster.waitUntilServing(member);
     return cluster;
   }
 
@@ -65,7 +65,7 @@ export class Cluster extends ProcessCluster {
   }
 
   /** Waits until the member acknowledges a put. */
-  async untilServing(member: ProcessMember): Promise<void> {
+  async waitUntilServing(member: ProcessMember): Promise<void> {
     const isServing = (): Promise<boolean> => {
       if (!isAlive(member)) throw new Error(`${member.name} of ${this.name} has exited. Last output:\n${this.output}`);
       return this.#put(member, PUT_TIMEOUT_MS);

@@ -5,7 +5,7 @@ import { etcdVersion } from '@polder/test-support/etcd-process';
 import { isAlive, type ProcessMember } from '@polder/test-support/process-cluster';
 import { createKeyFlags } from '../consensus.ts';
 import { Cluster, put, type StoreName } from './cluster.ts';
-import { median, formatTimesTable } from './kv.ts';
+import { formatTimesTable, median } from './kv.ts';
 
 const PROTOCOLS = [
   { title: 'Raft', name: 'raft', members: 3 },
@@ -63,7 +63,11 @@ export async function benchFailover(progress: (line: string) => void, quick: boo
 async function startClusters(): Promise<Map<string, Cluster>> {
   const clusters = new Map<string, Cluster>();
   for (const { title, name, members } of PROTOCOLS) {
-    const flagsOf = (member: string, root: string) => ['--consensus', name, ...createKeyFlags(name, members, member, root)];
+    const flagsOf = (member: string, root: string) => [
+      '--consensus',
+      name,
+      ...createKeyFlags(name, members, member, root),
+    ];
     clusters.set(title, await Cluster.start({ name: 'polder', members, flagsOf }));
   }
   const version = etcdVersion();
@@ -84,11 +88,11 @@ async function measureFailover(cluster: Cluster, loss: Loss): Promise<number> {
   child.kill('SIGKILL');
   await ended;
   cluster.startMember(leader);
-  await cluster.untilServing(leader);
+  await cluster.waitUntilServing(leader);
   await sleep(SETTLE_MS);
   // PBFT doubles its timeout on each view change and halves it after each fast request, so these puts bring it back
   // down.
-  for (const member of cluster.members) await cluster.untilServing(member);
+  for (const member of cluster.members) await cluster.waitUntilServing(member);
   return Math.min(...outagesMs);
 }
 

@@ -7,7 +7,7 @@ import { selectNames } from '../options.ts';
 import { Cluster, installedStores, type StoreName } from './cluster.ts';
 import { type Measured, measureAlternating, summarize, warmUpByCount } from './kv.ts';
 import { Load } from './load.ts';
-import { type Panel, drawPanels } from './log-chart.ts';
+import { drawPanels, type Panel } from './log-chart.ts';
 import { type Operation, requestsOf } from './requests.ts';
 
 const FILE = 'bench-profiles/growth.svg';

@@ -134,12 +134,18 @@ export class Http2Connection implements Connection {
       while (offset < rest.length) {
         const take = Math.min(rest.length - offset, MAX_FRAME_BYTES, this.#window, call.window);
         if (take <= 0) break;
-        this.#writeFrame(DATA, offset + take === rest.length ? END_STREAM : 0, stream, rest.subarray(offset, offset + take));
+        this.#writeFrame(
+          DATA,
+          offset + take === rest.length ? END_STREAM : 0,
+          stream,
+          rest.subarray(offset, offset + take),
+        );
         this.#window -= take;
         call.window -= take;
         offset += take;
       }
-      if (offset < rest.length && this.#calls.has(stream)) this.#unsent.push({ stream, call, rest: rest.subarray(offset) });
+      if (offset < rest.length && this.#calls.has(stream))
+        this.#unsent.push({ stream, call, rest: rest.subarray(offset) });
     }
   }
 
@@ -234,7 +240,14 @@ export class Http2Connection implements Connection {
       const end = offset + FRAME_HEADER_BYTES + length;
       if (bytes.length < end) break;
       const stream = bytes.readUInt32BE(offset + 5) & 0x7fffffff;
-      this.#onFrame(bytes[offset + 3] as number, bytes[offset + 4] as number, stream, bytes, offset + FRAME_HEADER_BYTES, length);
+      this.#onFrame(
+        bytes[offset + 3] as number,
+        bytes[offset + 4] as number,
+        stream,
+        bytes,
+        offset + FRAME_HEADER_BYTES,
+        length,
+      );
       offset = end;
     }
     this.#rest = offset === bytes.length ? Buffer.alloc(0) : bytes.subarray(offset);

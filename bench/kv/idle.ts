@@ -45,12 +45,12 @@ export async function benchIdle(
   for (const name of installedStores()) samplers.push(new IdleSampler(await Cluster.start({ name, members: MEMBERS })));
   const stopSpinning = spawnBusyLoops(busy, idleMs + 10 * SETTLE_MS);
   await sleep(SETTLE_MS);
-  for (const sampler of samplers) await sampler.begin();
+  for (const sampler of samplers) await sampler.start();
   const endMs = performance.now() + idleMs;
   for (let remainingMs = idleMs; remainingMs > 0; remainingMs = endMs - performance.now()) {
     progress(`idle for ${(remainingMs / 1_000).toFixed(0)} s more, load ${loadavg()[0]?.toFixed(1)}`);
     await sleep(Math.min(SAMPLE_INTERVAL_MS, remainingMs));
-    for (const sampler of samplers) await sampler.look();
+    for (const sampler of samplers) await sampler.sample();
   }
   const reports = samplers.map((sampler) => sampler.report());
   stopSpinning();
@@ -85,13 +85,13 @@ class IdleSampler {
     this.#residentBytes = cluster.members.map(() => 0);
   }
 
-  async begin(): Promise<void> {
+  async start(): Promise<void> {
     this.#counts = await readElectionCounts(this.cluster);
     this.#startMs = performance.now();
     this.#cpuMs = this.cluster.cpuMsByMember();
   }
 
-  async look(): Promise<void> {
+  async sample(): Promise<void> {
     const bytes = this.cluster.residentBytes();
     this.#residentBytes = this.#residentBytes.map((highest, i) => Math.max(highest, bytes[i] ?? 0));
     const counts = await readElectionCounts(this.cluster);
@@ -158,7 +158,12 @@ export function formatIdleTable(reports: readonly Idle[]): string {
   const rows = reports.map(({ store, coreShares, residentBytes, elections }) => {
     const percent = coreShares.map((share) => share * 100);
     const megabytes = residentBytes.map((bytes) => bytes / 1e6);
-    return [store === 'polder' ? 'Polder' : store, formatRange(percent, 1), formatRange(megabytes, 0), String(elections)];
+    return [
+      store === 'polder' ? 'Polder' : store,
+      formatRange(percent, 1),
+      formatRange(megabytes, 0),
+      String(elections),
+    ];
   });
   return markdownTable(['', '% of a core', 'resident MB', 'elections'], rows);
 }

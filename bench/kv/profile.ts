@@ -9,7 +9,7 @@ import { startTrio } from '../embedded-trio.ts';
 import { selectNames } from '../options.ts';
 import { createPolderRequests, type RegisterOperation } from '../registers/requests.ts';
 import { Cluster } from './cluster.ts';
-import { type Frame, drawFlameGraphWithin, readProfiles, selfTimes } from './flame-graph.ts';
+import { drawFlameGraphWithin, type Frame, readProfiles, selfTimes } from './flame-graph.ts';
 import { Load } from './load.ts';
 import { startRecording } from './recording.ts';
 import type { Operation } from './requests.ts';

@@ -12,7 +12,7 @@ import { tiedToParent } from '@polder/test-support/child-processes';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { POLDER } from '@polder/test-support/polder-process';
 import { type ComparedStore, installedStores } from './cluster.ts';
-import { median, formatTimesTable } from './kv.ts';
+import { formatTimesTable, median } from './kv.ts';
 import { track, untrack } from './running.ts';
 
 const MEMBERS = [1, 2, 3];

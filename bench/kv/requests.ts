@@ -1,6 +1,6 @@
 /** Pre-encoded requests for etcd's gRPC API. */
 import { bytesField, varintField } from './protobuf.ts';
-import { placeholderKey, type Requests, createTemplate } from './template.ts';
+import { createTemplate, placeholderKey, type Requests } from './template.ts';
 
 export type Operation = 'put' | 'read' | 'serializable';
 

@@ -9,7 +9,7 @@ import { tiedToParent } from '@polder/test-support/child-processes';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { POLDER } from '@polder/test-support/polder-process';
 import { Cluster, installedStores, put, type StoreName } from './cluster.ts';
-import { median, formatTimesTable } from './kv.ts';
+import { formatTimesTable, median } from './kv.ts';
 import { freePorts, HOST } from './ports.ts';
 import { track, untrack } from './running.ts';
 

@@ -5,7 +5,7 @@
 import { render } from 'preact';
 import { Ring } from '../../packages/lab/src/ring/ring.tsx';
 import { cutBetween } from '../../packages/lab/src/ring/river.ts';
-import { paceAt } from '../../packages/lab/src/run/pace.ts';
+import { playbackSpeedAt } from '../../packages/lab/src/run/pace.ts';
 import { type Flight, type MemberState, Recording } from '../../packages/lab/src/run/recording.ts';
 import { sceneAt } from '../../packages/lab/src/run/scene.ts';
 
@@ -37,7 +37,7 @@ async function timesOf({ members, flights, frames, isCut }: PictureOptions): Pro
   for (let frame = 0; frame < WARM_UP + frames; frame++) {
     await new Promise(requestAnimationFrame);
     const startMs = performance.now();
-    const pace = paceAt(recording, atUs);
+    const pace = playbackSpeedAt(recording, atUs);
     const scene = sceneAt(recording, atUs, pace);
     render(<Ring scene={scene} />, box);
     box.getBoundingClientRect();

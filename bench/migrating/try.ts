@@ -42,11 +42,17 @@ for (const name of ['cockatiel', 'opossum', 'p-retry']) {
   const results = { before: await runScenario(before), after: await runScenario(after) };
   console.log(`\n${name}`);
   for (const [when, { labels, requests }] of Object.entries(results)) {
-    console.log(`  ${when.padEnd(6)} ${labels.map((phaseLabels) => summarize(phaseLabels)).join(' | ')} (${requests} requests)`);
+    console.log(
+      `  ${when.padEnd(6)} ${labels.map((phaseLabels) => summarize(phaseLabels)).join(' | ')} (${requests} requests)`,
+    );
   }
   // The breakers may open one call apart. But the same calls must succeed.
-  const successPattern = (result: ScenarioResult): string => JSON.stringify(result.labels.map((phaseLabels) => phaseLabels.map((label) => label === 'ok')));
-  if (successPattern(results.before) !== successPattern(results.after) || results.after.requests > results.before.requests) {
+  const successPattern = (result: ScenarioResult): string =>
+    JSON.stringify(result.labels.map((phaseLabels) => phaseLabels.map((label) => label === 'ok')));
+  if (
+    successPattern(results.before) !== successPattern(results.after) ||
+    results.after.requests > results.before.requests
+  ) {
     hasMismatch = true;
     console.log('  they differ');
   }

@@ -1,6 +1,6 @@
 /** Compares measurements with the plan's predictions. */
 import type { PlanReport } from '@polder/core/simulation';
-import { type Calibration, estimateDiskMs, quantile } from './ways.ts';
+import { type Calibration, estimateDiskMs, quantile } from './calibration.ts';
 
 const QUANTILES = [0.5, 0.9, 0.99] as const;
 
@@ -50,7 +50,10 @@ export function compare(calibration: Calibration, measurements: Measured, plan: 
   const sightings = [...measurements.sightings].map(([name, samples]) => buildSighting(plan, name, samples));
   const maxError = (index: number): number => Math.max(...rows.map((row) => Math.abs(relativeError(row, index))));
   return {
-    links: [...calibration.links].map(([between, samples]) => ({ between, roundTripMs: quantile(samples, 0.5) - clientMs })),
+    links: [...calibration.links].map(([between, samples]) => ({
+      between,
+      roundTripMs: quantile(samples, 0.5) - clientMs,
+    })),
     clientMs,
     diskMs: estimateDiskMs(calibration),
     rows,

@@ -9,9 +9,9 @@ import { startBreakablePolder } from '@polder/test-support/polder-process';
 import type { ProcessMember } from '@polder/test-support/process-cluster';
 import { waitFor } from '@polder/test-support/waiting';
 import { type AgreementReport, compare, type Measured } from './agreement-report.ts';
-import { buildPlan } from './planned.ts';
+import { buildPlan } from './build-plan.ts';
+import { type Calibration, linkName } from './calibration.ts';
 import { callRegisters } from './registers-client.ts';
-import { type Calibration, linkName } from './ways.ts';
 
 const DELAYS: readonly (readonly [from: string, to: string, delayMs: number])[] = [
   ['m1', 'm2', 30],
@@ -96,14 +96,22 @@ function configuredDelayMs(from: string, to: string): number {
 async function measure(members: Members, measurements: Measured, sizes: Sizes): Promise<void> {
   for (const member of members) {
     for (const operation of ['read', 'write'] as const) {
-      await sampleLatencies(member, operation, 'strong', sizes.requests, getOrCreateList(measurements.strong, `${operation} ${member.name}`));
+      await sampleLatencies(
+        member,
+        operation,
+        'strong',
+        sizes.requests,
+        getOrCreateList(measurements.strong, `${operation} ${member.name}`),
+      );
     }
   }
   for (const writer of members) {
     for (const reader of members) {
       if (reader === writer) continue;
       for (let i = 0; i < sizes.sightings; i++) {
-        getOrCreateList(measurements.sightings, `${writer.name} ${reader.name}`).push(await measureVisibilityMs(writer, reader));
+        getOrCreateList(measurements.sightings, `${writer.name} ${reader.name}`).push(
+          await measureVisibilityMs(writer, reader),
+        );
       }
     }
   }

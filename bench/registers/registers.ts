@@ -48,7 +48,7 @@ interface Loads {
 
 interface Subject {
   readonly operation: RegisterRow['operation'];
-  readonly turn: (callers: number) => Measure;
+  readonly createMeasure: (callers: number) => Measure;
 }
 
 export async function benchRegisters(progress: (line: string) => void, quick: boolean): Promise<RegistersReport> {
@@ -61,8 +61,8 @@ export async function benchRegisters(progress: (line: string) => void, quick: bo
   for (const callers of plan.callers) {
     progress(`measuring ${subjects.length} kinds of requests in turns, callers: ${callers}`);
     const readRepairs = new ReadRepairCounter(loads.polder.cluster);
-    const measures = subjects.map(({ operation, turn }) =>
-      operation === 'strong read' ? readRepairs.during(turn(callers)) : turn(callers),
+    const measures = subjects.map(({ operation, createMeasure }) =>
+      operation === 'strong read' ? readRepairs.wrap(createMeasure(callers)) : createMeasure(callers),
     );
     const slices = await measureAlternating(measures, plan);
     for (const [i, { operation }] of subjects.entries()) {
@@ -91,7 +91,10 @@ function createSubjects({ polder, etcd }: Loads): Subject[] {
     operation: RegisterRow['operation'],
     load: Load<OperationName>,
     operationName: OperationName,
-  ): Subject => ({ operation, turn: (callers) => (durationMs) => load.run(operationName, callers, durationMs) });
+  ): Subject => ({
+    operation,
+    createMeasure: (callers) => (durationMs) => load.run(operationName, callers, durationMs),
+  });
   return [
     ...REGISTER_OPERATIONS.map((operation) => subject(operation, polder, operation)),
     subject('KV put', polder, 'put'),
@@ -103,7 +106,7 @@ function createSubjects({ polder, etcd }: Loads): Subject[] {
 async function warmUp({ polder, etcd }: Loads, subjects: readonly Subject[], requests: number): Promise<void> {
   for (const write of [...REGISTER_WRITES, 'put'] as const) await polder.fill(write);
   await etcd?.fill('put');
-  for (const { turn } of subjects) await warmUpByCount(turn(WARM_UP_CALLERS), requests);
+  for (const { createMeasure } of subjects) await warmUpByCount(createMeasure(WARM_UP_CALLERS), requests);
 }
 
 async function stop({ polder, etcd }: Loads): Promise<void> {
@@ -129,7 +132,7 @@ class ReadRepairCounter {
     return this.#total;
   }
 
-  during(turn: Measure): Measure {
+  wrap(turn: Measure): Measure {
     return async (durationMs) => {
       const before = await this.#count();
       const slice = await turn(durationMs);

@@ -1,7 +1,7 @@
 /** Encodes requests for the registers' gRPC service. */
 import { bytesField, varintField } from '../kv/protobuf.ts';
 import { type Operation, requestsOf } from '../kv/requests.ts';
-import { placeholderKey, type Requests, createTemplate } from '../kv/template.ts';
+import { createTemplate, placeholderKey, type Requests } from '../kv/template.ts';
 
 const LEVELS = ['weak', 'eventual', 'causal', 'strong'] as const;
 const SERVICE = '/polder.registers.v1.Registers';

@@ -59,12 +59,16 @@ function drawPanel(chart: Chart): string {
     );
   }
   for (const share of [0, 0.25, 0.5, 0.75, 1]) {
-    parts.push(drawText(x(chart.maxX * share), HEIGHT - BOTTOM + 14, String(chart.maxX * share), 'text-anchor="middle"'));
+    parts.push(
+      drawText(x(chart.maxX * share), HEIGHT - BOTTOM + 14, String(chart.maxX * share), 'text-anchor="middle"'),
+    );
   }
   parts.push(drawText(WIDTH - RIGHT, HEIGHT - 6, chart.xLabel, 'text-anchor="end" font-size="10"'));
   parts.push(drawText(LEFT, HEIGHT - 6, chart.yLabel, 'font-size="10"'));
   for (const [index, line] of chart.lines.entries()) {
-    const path = line.points.map((point, at) => `${at === 0 ? 'M' : 'L'}${formatCoordinate(x(point.x))} ${formatCoordinate(y(point.y))}`);
+    const path = line.points.map(
+      (point, at) => `${at === 0 ? 'M' : 'L'}${formatCoordinate(x(point.x))} ${formatCoordinate(y(point.y))}`,
+    );
     parts.push(`<path d="${path.join('')}" fill="none" stroke="${line.color}" stroke-width="1.8"/>`);
     const at = LEFT + index * 80;
     parts.push(

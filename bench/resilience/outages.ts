@@ -17,7 +17,10 @@ export const SETUPS = {
     return () => policy.fetch('http://users/');
   },
   cockatiel: (target) => {
-    const retryPolicy = cockatiel.retry(cockatiel.handleAll, { maxAttempts: 3, backoff: new cockatiel.ExponentialBackoff() });
+    const retryPolicy = cockatiel.retry(cockatiel.handleAll, {
+      maxAttempts: 3,
+      backoff: new cockatiel.ExponentialBackoff(),
+    });
     const breaker = cockatiel.circuitBreaker(cockatiel.handleAll, {
       halfOpenAfter: 10_000,
       breaker: new cockatiel.ConsecutiveBreaker(5),
@@ -142,7 +145,11 @@ export async function simulateOutage(
     // Run for an extra minute, so that calls in flight can finish.
     await clock.advance(DURATION_SECONDS * 1_000 + 60_000);
     const answered = successesPerSecond.reduce((sum, count) => sum + count, 0);
-    return { answered, unheard: target.requests - receivedIds.size, recoveredS: measureRecoverySeconds(successesPerSecond) };
+    return {
+      answered,
+      unheard: target.requests - receivedIds.size,
+      recoveredS: measureRecoverySeconds(successesPerSecond),
+    };
   } finally {
     restore();
   }
@@ -169,10 +176,13 @@ function startLoad(outage: keyof typeof OUTAGES, clock: VirtualPlatform, call: (
 
 /** Returns the time until three consecutive seconds have 90 % of the normal goodput. */
 function measureRecoverySeconds(successesPerSecond: readonly number[]): number | null {
-  const normalGoodput = successesPerSecond.slice(5, SLOW_PHASE[0]).reduce((sum, count) => sum + count, 0) / (SLOW_PHASE[0] - 5);
+  const normalGoodput =
+    successesPerSecond.slice(5, SLOW_PHASE[0]).reduce((sum, count) => sum + count, 0) / (SLOW_PHASE[0] - 5);
   const [, outageEnd] = RECOVERING_PHASE;
   const recoverySecond = successesPerSecond.findIndex(
-    (_, second) => second >= outageEnd && successesPerSecond.slice(second, second + 3).every((count) => count >= 0.9 * normalGoodput),
+    (_, second) =>
+      second >= outageEnd &&
+      successesPerSecond.slice(second, second + 3).every((count) => count >= 0.9 * normalGoodput),
   );
   return recoverySecond === -1 ? null : recoverySecond - outageEnd;
 }

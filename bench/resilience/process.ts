@@ -1,5 +1,5 @@
 /** Measures one subject in its own process, so that JIT state from other subjects does not affect it. */
-import { GROUPS, emptyWrapper } from './subjects.ts';
+import { emptyWrapper, GROUPS } from './subjects.ts';
 
 const BATCHES = 25;
 const BATCH_MS = 15;

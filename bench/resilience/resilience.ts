@@ -54,7 +54,13 @@ export async function benchResilience(progress: (line: string) => void): Promise
     ns: median(ns),
     wrappers: median(wrappers),
   }));
-  return { versions: readLibraryVersions(), outages, processes: PROCESS_COUNT, measured, sizes: await measureBundleSizes() };
+  return {
+    versions: readLibraryVersions(),
+    outages,
+    processes: PROCESS_COUNT,
+    measured,
+    sizes: await measureBundleSizes(),
+  };
 }
 
 export function formatResilience({ versions, outages, processes, measured, sizes }: ResilienceReport): string {
@@ -71,7 +77,8 @@ export function formatResilience({ versions, outages, processes, measured, sizes
   ];
   for (const { group, subject, ns, wrappers } of measured) {
     const polderResult = findPolderResult(measured, group);
-    const ratio = polderResult === undefined || subject === 'polder' ? '' : (wrappers / polderResult.wrappers).toFixed(1);
+    const ratio =
+      polderResult === undefined || subject === 'polder' ? '' : (wrappers / polderResult.wrappers).toFixed(1);
     lines.push(`| ${group} | ${subject} | ${ns.toFixed(0)} | ${wrappers.toFixed(2)} | ${ratio} |`);
   }
   lines.push('', '| bundle | gzip |', '|---|---:|');

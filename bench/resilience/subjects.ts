@@ -29,7 +29,8 @@ const createCockatielPolicies = () =>
     cockatiel.circuitBreaker(handleAll, consecutiveBreakerOptions()),
     cockatiel.bulkhead(50),
   ] as const;
-const createPolderPolicies = () => [polder.retry(), polder.breaker({ consecutiveFailures: 5 }), polder.bulkhead(50)] as const;
+const createPolderPolicies = () =>
+  [polder.retry(), polder.breaker({ consecutiveFailures: 5 }), polder.bulkhead(50)] as const;
 
 async function createOpenPolderBreaker(): Promise<polder.Breaker> {
   const circuit = polder.breaker({ consecutiveFailures: 1, openFor: '1h' });
@@ -72,17 +73,26 @@ export const GROUPS: Readonly<Record<string, Readonly<Record<string, Subject>>>>
   },
   'the same with a rate in a window of time': {
     polder: () => {
-      const policy = polder.pipeline('users', polder.retry(), polder.breaker({ failureRate: 0.5 }), polder.bulkhead(50));
+      const policy = polder.pipeline(
+        'users',
+        polder.retry(),
+        polder.breaker({ failureRate: 0.5 }),
+        polder.bulkhead(50),
+      );
       return () => policy.run(work);
     },
     cockatiel: () => {
       const [retryPolicy, , limit] = createCockatielPolicies();
       const breaker = new cockatiel.SamplingBreaker({ threshold: 0.5, duration: 30_000 });
-      const policy = cockatiel.wrap(retryPolicy, cockatiel.circuitBreaker(handleAll, { halfOpenAfter: 1e6, breaker }), limit);
+      const policy = cockatiel.wrap(
+        retryPolicy,
+        cockatiel.circuitBreaker(handleAll, { halfOpenAfter: 1e6, breaker }),
+        limit,
+      );
       return () => policy.execute(work);
     },
   },
-  'time-out + retry + breaker + bulkhead': {
+  'timeout + retry + breaker + bulkhead': {
     polder: () => {
       const policy = polder.pipeline('users', polder.timeout('5s'), ...createPolderPolicies());
       return () => policy.run(work);

@@ -24,7 +24,9 @@ export function formatRestTable({ rows, load }: RestReport): string {
   const lines = rows
     .filter(({ subject }) => subject === subjects[0])
     .map(({ operation, keys, callers }) => {
-      const matchingRows = rows.filter((row) => row.operation === operation && row.keys === keys && row.callers === callers);
+      const matchingRows = rows.filter(
+        (row) => row.operation === operation && row.keys === keys && row.callers === callers,
+      );
       const figures = [
         ...matchingRows.map(({ measured }) => measured.opsPerSecond),
         ...matchingRows.map(({ measured }) => measured.serverCpuUs),

@@ -15,7 +15,7 @@ import {
 } from '../kv/kv.ts';
 import { Load } from '../kv/load.ts';
 import { Http1Connection } from './http1-connection.ts';
-import { type JsonOperation, createJsonRequests } from './requests.ts';
+import { createJsonRequests, type JsonOperation } from './requests.ts';
 
 const MEMBERS = 3;
 const VALUE_BYTES = 256;
@@ -94,7 +94,7 @@ async function startSubjects(progress: (line: string) => void): Promise<Subject[
     progress(`starting ${MEMBERS} members of ${name}`);
     const cluster = await Cluster.spawn({ ...options, members: MEMBERS, put: putJson });
     if (options.name === 'antietcd') await waitForAllFollowers(cluster);
-    for (const member of cluster.members) await cluster.untilServing(member);
+    for (const member of cluster.members) await cluster.waitUntilServing(member);
     subjects.push({ name, cluster });
   };
   for (const name of installedStores()) await startSubject(name === 'polder' ? 'Polder' : name, { name });
@@ -143,7 +143,8 @@ async function preloadKeys({ name, members }: Cluster, keys: number): Promise<vo
   const { at } = createJsonRequests('put', new Uint8Array(VALUE_BYTES));
   for (let key = 0; key < keys; key += PUTS_PER_TRANSACTION) {
     const puts = Array.from({ length: PUTS_PER_TRANSACTION }, (_, i) => `{"request_put":${at(key + i)}}`);
-    const isOk = member !== undefined && (await post(member, '/v3/kv/txn', `{"success":[${puts.join()}]}`, START_TIMEOUT_MS));
+    const isOk =
+      member !== undefined && (await post(member, '/v3/kv/txn', `{"success":[${puts.join()}]}`, START_TIMEOUT_MS));
     if (!isOk) throw new Error(`${name} refused a transaction`);
   }
 }

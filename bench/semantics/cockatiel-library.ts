@@ -5,7 +5,7 @@ function toBreakerGuard(policy: cockatiel.CircuitBreakerPolicy): BreakerGuard {
   return {
     run: (work, signal) => policy.execute((context) => work(context.signal), signal),
     isOpen: () => policy.state !== cockatiel.CircuitState.Closed,
-    isRefusal: (error) => cockatiel.isBrokenCircuitError(error),
+    isCircuitOpenError: (error) => cockatiel.isBrokenCircuitError(error),
     onEvent: (listener) => {
       policy.onSuccess(listener);
       policy.onFailure(listener);
@@ -33,26 +33,29 @@ function createRetry(retries: number, baseMs: number): cockatiel.RetryPolicy {
 
 export const library: Library = {
   name: 'cockatiel',
-  consecutive: createConsecutiveBreaker,
-  sampling: (windowMs, openForMs) => {
+  consecutiveBreaker: createConsecutiveBreaker,
+  samplingBreaker: (windowMs, openForMs) => {
     const breaker = new cockatiel.SamplingBreaker({ threshold: 0.5, duration: windowMs });
     return toBreakerGuard(cockatiel.circuitBreaker(cockatiel.handleAll, { halfOpenAfter: openForMs, breaker }));
   },
-  nervous: (openForMs) => createConsecutiveBreaker(1, openForMs),
+  breakerWithThresholdOne: (openForMs) => createConsecutiveBreaker(1, openForMs),
   retry: (retries, baseMs, onRetry) => {
     const policy = createRetry(retries, baseMs);
     if (onRetry !== undefined) policy.onRetry(onRetry);
     return toGuard(policy);
   },
-  judging: (openForMs) => {
+  breakerCounting503: (openForMs) => {
     const handle = cockatiel.handleAll.orWhenResult((value) => (value as { status?: number }).status === 503);
     const breaker = new cockatiel.ConsecutiveBreaker(1);
     return toBreakerGuard(cockatiel.circuitBreaker(handle, { halfOpenAfter: openForMs, breaker }));
   },
-  limit: (running, queued) => toGuard(cockatiel.bulkhead(running, queued)),
+  bulkhead: (running, queued) => toGuard(cockatiel.bulkhead(running, queued)),
   timeout: (afterMs) => toGuard(cockatiel.timeout(afterMs, cockatiel.TimeoutStrategy.Aggressive)),
-  fleet: (size, openForMs) =>
+  breakerFleet: (size, openForMs) =>
     Array.from({ length: size }, () =>
-      createConsecutiveBreaker(1, new cockatiel.ExponentialBackoff({ initialDelay: openForMs, maxDelay: openForMs * 4 })),
+      createConsecutiveBreaker(
+        1,
+        new cockatiel.ExponentialBackoff({ initialDelay: openForMs, maxDelay: openForMs * 4 }),
+      ),
     ),
 };

@@ -9,29 +9,29 @@ export interface Guard {
 export interface BreakerGuard extends Guard {
   isOpen(): boolean;
   /** Whether the error means that the breaker was open and rejected the call. */
-  isRefusal(error: unknown): boolean;
+  isCircuitOpenError(error: unknown): boolean;
   onEvent(listener: () => void): void;
 }
 
 /** Each function configures the library as its documentation shows. It returns null if the library lacks the feature. */
 export interface Library {
   readonly name: string;
-  consecutive(threshold: number, openForMs: number): BreakerGuard | null;
+  consecutiveBreaker(threshold: number, openForMs: number): BreakerGuard | null;
   /**
    * Creates a breaker that opens if half of the calls in a window fail, with the library's default minimum of calls.
    */
-  sampling(windowMs: number, openForMs: number): BreakerGuard | null;
+  samplingBreaker(windowMs: number, openForMs: number): BreakerGuard | null;
   /**
    * Creates a breaker that opens at the first failure, using whichever mode the library has (consecutive or windowed).
    */
-  nervous(openForMs: number): BreakerGuard | null;
+  breakerWithThresholdOne(openForMs: number): BreakerGuard | null;
   retry(retries: number, baseMs: number, onRetry?: () => void): Guard | null;
   /** Creates a breaker that counts a returned 503 as a failure. */
-  judging(openForMs: number): BreakerGuard | null;
-  limit(running: number, queued: number): Guard | null;
+  breakerCounting503(openForMs: number): BreakerGuard | null;
+  bulkhead(running: number, queued: number): Guard | null;
   timeout(afterMs: number): Guard | null;
   /** Creates several breakers, with as much jitter on their open duration as the library supports. */
-  fleet(size: number, openForMs: number): BreakerGuard[] | null;
+  breakerFleet(size: number, openForMs: number): BreakerGuard[] | null;
 }
 
 export function sleep(ms: number): Promise<void> {

@@ -10,24 +10,25 @@ function createBreakerGuard(options: Options): BreakerGuard {
   return {
     run: (work) => breaker.fire(work),
     isOpen: () => breaker.opened || breaker.halfOpen,
-    isRefusal: (error) => (error as { code?: unknown }).code === 'EOPENBREAKER',
+    isCircuitOpenError: (error) => (error as { code?: unknown }).code === 'EOPENBREAKER',
     onEvent: (listener) => {
       for (const event of ['success', 'failure', 'open']) breaker.on(event, listener);
     },
   };
 }
 
-const createSensitiveBreaker = (openForMs: number): BreakerGuard => createBreakerGuard({ errorThresholdPercentage: 1, resetTimeout: openForMs });
+const createSensitiveBreaker = (openForMs: number): BreakerGuard =>
+  createBreakerGuard({ errorThresholdPercentage: 1, resetTimeout: openForMs });
 
 export const library: Library = {
   name: 'opossum',
-  consecutive: () => null,
-  sampling: (windowMs, openForMs) =>
+  consecutiveBreaker: () => null,
+  samplingBreaker: (windowMs, openForMs) =>
     createBreakerGuard({ errorThresholdPercentage: 50, rollingCountTimeout: windowMs, resetTimeout: openForMs }),
-  nervous: createSensitiveBreaker,
+  breakerWithThresholdOne: createSensitiveBreaker,
   retry: () => null,
-  judging: () => null,
-  limit: () => null,
+  breakerCounting503: () => null,
+  bulkhead: () => null,
   timeout: (afterMs) => {
     // Opossum has no per-call abort signal, so all calls share the signal of this controller.
     const abortController = new AbortController();
@@ -35,5 +36,5 @@ export const library: Library = {
     const breaker = new CircuitBreaker(work, { timeout: afterMs, abortController } as Options);
     return { run: (task) => breaker.fire(task) };
   },
-  fleet: (size, openForMs) => Array.from({ length: size }, () => createSensitiveBreaker(openForMs)),
+  breakerFleet: (size, openForMs) => Array.from({ length: size }, () => createSensitiveBreaker(openForMs)),
 };

@@ -15,12 +15,12 @@ function createRetry(retries: number, baseMs: number, onRetry?: () => void): Gua
 
 export const library: Library = {
   name: 'p-retry',
-  consecutive: () => null,
-  sampling: () => null,
-  nervous: () => null,
+  consecutiveBreaker: () => null,
+  samplingBreaker: () => null,
+  breakerWithThresholdOne: () => null,
   retry: createRetry,
-  judging: () => null,
-  limit: () => null,
+  breakerCounting503: () => null,
+  bulkhead: () => null,
   timeout: () => null,
-  fleet: () => null,
+  breakerFleet: () => null,
 };

@@ -5,7 +5,7 @@ function toBreakerGuard(policy: Breaker): BreakerGuard {
   return {
     run: (work, signal) => policy.run((context) => work(context.signal), { signal }),
     isOpen: () => policy.state.state !== 'closed',
-    isRefusal: (error) => isResilienceError(error) && error.code === 'CIRCUIT_OPEN',
+    isCircuitOpenError: (error) => isResilienceError(error) && error.code === 'CIRCUIT_OPEN',
     onEvent: (listener) => void policy.subscribe(listener),
   };
 }
@@ -18,13 +18,16 @@ const toGuard = (policy: {
 
 export const library: Library = {
   name: 'polder',
-  consecutive: (threshold, openForMs) => toBreakerGuard(breaker({ consecutiveFailures: threshold, openFor: openForMs })),
-  sampling: (windowMs, openForMs) => toBreakerGuard(breaker({ failureRate: 0.5, window: windowMs, openFor: openForMs })),
-  nervous: (openForMs) => toBreakerGuard(breaker({ consecutiveFailures: 1, openFor: openForMs })),
+  consecutiveBreaker: (threshold, openForMs) =>
+    toBreakerGuard(breaker({ consecutiveFailures: threshold, openFor: openForMs })),
+  samplingBreaker: (windowMs, openForMs) =>
+    toBreakerGuard(breaker({ failureRate: 0.5, window: windowMs, openFor: openForMs })),
+  breakerWithThresholdOne: (openForMs) => toBreakerGuard(breaker({ consecutiveFailures: 1, openFor: openForMs })),
   retry: (retries, baseMs, onRetry = () => {}) => toGuard(retry({ maxRetries: retries, baseDelay: baseMs, onRetry })),
-  judging: (openForMs) => toBreakerGuard(breaker({ consecutiveFailures: 1, openFor: openForMs, on: isTransient })),
-  limit: (running, queued) => toGuard(bulkhead({ limit: running, queue: queued })),
+  breakerCounting503: (openForMs) =>
+    toBreakerGuard(breaker({ consecutiveFailures: 1, openFor: openForMs, on: isTransient })),
+  bulkhead: (running, queued) => toGuard(bulkhead({ limit: running, queue: queued })),
   timeout: (afterMs) => toGuard(timeout(afterMs)),
-  fleet: (size, openForMs) =>
+  breakerFleet: (size, openForMs) =>
     Array.from({ length: size }, () => toBreakerGuard(breaker({ consecutiveFailures: 1, openFor: openForMs }))),
 };

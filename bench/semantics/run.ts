@@ -8,7 +8,7 @@ import { scenarios } from './scenarios.ts';
 
 export const LIBRARIES = ['polder', 'cockatiel', 'opossum', 'p-retry'] as const;
 
-const SCENARIO_RUNNER = fileURLToPath(new URL('question.ts', import.meta.url));
+const SCENARIO_RUNNER = fileURLToPath(new URL('run-scenario.ts', import.meta.url));
 const execFileAsync = promisify(execFile);
 
 /** The scenario's verdict, null if the library lacks the feature, or a description of how the process died. */
@@ -47,7 +47,9 @@ function formatCell(result: Result): string {
 
 async function runScenario(library: string, index: number): Promise<Result> {
   try {
-    const { stdout } = await execFileAsync(process.execPath, [SCENARIO_RUNNER, library, String(index)], { timeout: 20_000 });
+    const { stdout } = await execFileAsync(process.execPath, [SCENARIO_RUNNER, library, String(index)], {
+      timeout: 20_000,
+    });
     return JSON.parse(stdout) as Verdict;
   } catch (error) {
     const { stderr, killed } = error as { stderr?: string; killed?: boolean };

@@ -1,5 +1,15 @@
 /** Library-independent checks of the rules P1, P2, … in test/repository/pitfalls.ts. They use short real timers. */
-import { type BreakerGuard, failingWork, type Guard, successfulWork, hangingWork, type Library, sleep, ignoreRejection, trackPromise } from './library.ts';
+import {
+  type BreakerGuard,
+  failingWork,
+  type Guard,
+  hangingWork,
+  ignoreRejection,
+  type Library,
+  sleep,
+  successfulWork,
+  trackPromise,
+} from './library.ts';
 
 /**
  * Whether the library follows the rule (`holds`), and the observed behaviour (`seen`). Null if the library lacks the
@@ -10,7 +20,7 @@ export type Verdict = { readonly holds: boolean; readonly seen: string } | null;
 export interface Scenario {
   readonly id: string;
   readonly rule: string;
-  ask(library: Library): Promise<Verdict>;
+  check(library: Library): Promise<Verdict>;
 }
 
 const verdict = (holds: boolean, seen: string): Verdict => ({ holds, seen });
@@ -41,8 +51,8 @@ export const scenarios: readonly Scenario[] = [
   {
     id: 'P1',
     rule: '100 parallel calls take as long as one',
-    ask: (library) =>
-      withGuard(library.nervous(50) ?? library.retry(1, 1), async (guard) => {
+    check: (library) =>
+      withGuard(library.breakerWithThresholdOne(50) ?? library.retry(1, 1), async (guard) => {
         const startMs = performance.now();
         await Promise.all(Array.from({ length: 100 }, () => guard.run(() => sleep(30))));
         const tookMs = performance.now() - startMs;
@@ -52,17 +62,18 @@ export const scenarios: readonly Scenario[] = [
   {
     id: 'P4',
     rule: 'of five in a row, four failures, a success, a failure: closed',
-    ask: (library) =>
-      withGuard(library.consecutive(5, 1_000), async (guard) => {
-        for (const work of [failingWork, failingWork, failingWork, failingWork, successfulWork, failingWork]) await ignoreRejection(guard.run(work));
+    check: (library) =>
+      withGuard(library.consecutiveBreaker(5, 1_000), async (guard) => {
+        for (const work of [failingWork, failingWork, failingWork, failingWork, successfulWork, failingWork])
+          await ignoreRejection(guard.run(work));
         return verdict(!guard.isOpen(), guard.isOpen() ? 'open' : 'closed');
       }),
   },
   {
     id: 'P5',
     rule: 'single failures, each in a window of its own, do not open',
-    ask: (library) =>
-      withGuard(library.sampling(1_500, 60_000), async (guard) => {
+    check: (library) =>
+      withGuard(library.samplingBreaker(1_500, 60_000), async (guard) => {
         let failures = 0;
         for (; failures < 3 && !guard.isOpen(); failures++) {
           await ignoreRejection(guard.run(failingWork));
@@ -74,8 +85,8 @@ export const scenarios: readonly Scenario[] = [
   {
     id: 'P6',
     rule: "the caller's abort is no failure",
-    ask: (library) =>
-      withGuard(library.nervous(10_000), async (guard) => {
+    check: (library) =>
+      withGuard(library.breakerWithThresholdOne(10_000), async (guard) => {
         const controller = new AbortController();
         const call = ignoreRejection(
           guard.run(
@@ -94,8 +105,8 @@ export const scenarios: readonly Scenario[] = [
   {
     id: 'P7',
     rule: 'a returned 503 can be a failure',
-    ask: (library) =>
-      withGuard(library.judging(1_000), async (guard) => {
+    check: (library) =>
+      withGuard(library.breakerCounting503(1_000), async (guard) => {
         await guard.run(async () => ({ status: 503 }));
         return verdict(guard.isOpen(), guard.isOpen() ? 'counted' : 'not counted');
       }),
@@ -103,8 +114,8 @@ export const scenarios: readonly Scenario[] = [
   {
     id: 'P8',
     rule: 'half open, 1,000 callers: one passes, the others are refused at once',
-    ask: (library) =>
-      withGuard(library.nervous(200), async (guard) => {
+    check: (library) =>
+      withGuard(library.breakerWithThresholdOne(200), async (guard) => {
         await makeHalfOpen(guard, 200);
         let admittedCount = 0;
         const calls = Array.from({ length: 1_000 }, () =>
@@ -117,15 +128,18 @@ export const scenarios: readonly Scenario[] = [
         );
         await sleep(20);
         const rejectedCount = calls.filter((call) => call.state === 'failed').length;
-        const seen = admittedCount === 1 && rejectedCount === 999 ? 'one passed' : `${1_000 - rejectedCount - admittedCount} are kept waiting`;
+        const seen =
+          admittedCount === 1 && rejectedCount === 999
+            ? 'one passed'
+            : `${1_000 - rejectedCount - admittedCount} are kept waiting`;
         return verdict(admittedCount === 1 && rejectedCount === 999, seen);
       }),
   },
   {
     id: 'P8',
     rule: 'a refusal says when to come back',
-    ask: (library) =>
-      withGuard(library.nervous(1_000), async (guard) => {
+    check: (library) =>
+      withGuard(library.breakerWithThresholdOne(1_000), async (guard) => {
         await ignoreRejection(guard.run(failingWork));
         const call = trackPromise(guard.run(successfulWork));
         await sleep(1);
@@ -136,8 +150,8 @@ export const scenarios: readonly Scenario[] = [
   {
     id: 'P9',
     rule: 'a probe that hangs gives its place back in the end',
-    ask: (library) =>
-      withGuard(library.nervous(30), async (guard) => {
+    check: (library) =>
+      withGuard(library.breakerWithThresholdOne(30), async (guard) => {
         await makeHalfOpen(guard, 30);
         trackPromise(guard.run(hangingWork));
         await sleep(200);
@@ -150,8 +164,8 @@ export const scenarios: readonly Scenario[] = [
   {
     id: 'P11',
     rule: 'a late result from before it opened changes nothing',
-    ask: (library) =>
-      withGuard(library.nervous(30), async (guard) => {
+    check: (library) =>
+      withGuard(library.breakerWithThresholdOne(30), async (guard) => {
         const lateCall = ignoreRejection(guard.run(() => sleep(120).then(failingWork)));
         await makeHalfOpen(guard, 30);
         await guard.run(successfulWork);
@@ -162,8 +176,8 @@ export const scenarios: readonly Scenario[] = [
   {
     id: 'P12',
     rule: 'a wall clock set back by an hour changes nothing',
-    ask: (library) =>
-      withGuard(library.nervous(30), async (guard) => {
+    check: (library) =>
+      withGuard(library.breakerWithThresholdOne(30), async (guard) => {
         await ignoreRejection(guard.run(failingWork));
         const realDateNow = Date.now;
         Date.now = () => realDateNow() - 3_600_000;
@@ -180,8 +194,8 @@ export const scenarios: readonly Scenario[] = [
   {
     id: 'P13',
     rule: 'breakers that open together do not probe together',
-    ask: async (library) => {
-      const fleet = library.fleet(40, 60);
+    check: async (library) => {
+      const fleet = library.breakerFleet(40, 60);
       if (fleet === null) return null;
       for (const guard of fleet) await ignoreRejection(guard.run(failingWork));
       const startedMs = performance.now();
@@ -205,7 +219,7 @@ export const scenarios: readonly Scenario[] = [
   {
     id: 'P14',
     rule: 'an abort during backoff settles at once',
-    ask: (library) =>
+    check: (library) =>
       withGuard(library.retry(3, 300), async (guard) => {
         const controller = new AbortController();
         const call = trackPromise(guard.run(failingWork, controller.signal));
@@ -222,7 +236,7 @@ export const scenarios: readonly Scenario[] = [
   {
     id: 'P15',
     rule: 'a signal aborted beforehand: no call',
-    ask: (library) =>
+    check: (library) =>
       withGuard(library.retry(3, 1), async (guard) => {
         let calls = 0;
         await ignoreRejection(guard.run(async () => calls++, AbortSignal.abort()));
@@ -232,7 +246,7 @@ export const scenarios: readonly Scenario[] = [
   {
     id: 'P16',
     rule: 'programming errors are not tried again',
-    ask: (library) =>
+    check: (library) =>
       withGuard(library.retry(3, 1), async (guard) => {
         const attempts = [
           await countAttempts(guard, () => new TypeError('x is not a function'), 60),
@@ -245,8 +259,8 @@ export const scenarios: readonly Scenario[] = [
   {
     id: 'P16',
     rule: 'an open circuit is not tried again',
-    ask: async (library) => {
-      const inner = library.nervous(10_000);
+    check: async (library) => {
+      const inner = library.breakerWithThresholdOne(10_000);
       const outer = inner === null ? null : library.retry(3, 1);
       if (inner === null || outer === null) return null;
       await ignoreRejection(inner.run(failingWork));
@@ -263,7 +277,7 @@ export const scenarios: readonly Scenario[] = [
   {
     id: 'P17',
     rule: 'three nested layers of four attempts do not become 64',
-    ask: async (library) => {
+    check: async (library) => {
       const layers = [1, 2, 3].map(() => library.retry(3, 1));
       if (layers.some((layer) => layer === null)) return null;
       const [outer, middle, inner] = layers as [Guard, Guard, Guard];
@@ -280,7 +294,7 @@ export const scenarios: readonly Scenario[] = [
   {
     id: 'P17',
     rule: 'in an outage, 300 calls make at most 1.2 times as many attempts, and a burst',
-    ask: (library) =>
+    check: (library) =>
       withGuard(library.retry(3, 1), async (guard) => {
         let attempts = 0;
         const work = (): Promise<never> => {
@@ -294,7 +308,7 @@ export const scenarios: readonly Scenario[] = [
   {
     id: 'P18',
     rule: 'Retry-After is heeded',
-    ask: (library) =>
+    check: (library) =>
       withGuard(library.retry(1, 1), async (guard) => {
         const attemptTimesMs: number[] = [];
         const error = Object.assign(new Error('HTTP 503'), { status: 503, retryAfterMs: 80, headers: new Headers() });
@@ -313,7 +327,7 @@ export const scenarios: readonly Scenario[] = [
   {
     id: 'P19',
     rule: '100 failures at once come back spread out, without further options',
-    ask: (library) =>
+    check: (library) =>
       withGuard(library.retry(1, 200), async (guard) => {
         const startedMs = performance.now();
         const retryTimesMs: number[] = [];
@@ -334,8 +348,8 @@ export const scenarios: readonly Scenario[] = [
   {
     id: 'P20',
     rule: 'a listener that throws does not replace the result',
-    ask: (library) =>
-      withGuard(library.nervous(1_000), async (guard) => {
+    check: (library) =>
+      withGuard(library.breakerWithThresholdOne(1_000), async (guard) => {
         guard.onEvent(() => {
           throw new Error('a broken listener');
         });
@@ -347,8 +361,8 @@ export const scenarios: readonly Scenario[] = [
   {
     id: 'P21',
     rule: 'a queued call that is aborted rejects and frees its place at once',
-    ask: (library) =>
-      withGuard(library.limit(1, 1), async (guard) => {
+    check: (library) =>
+      withGuard(library.bulkhead(1, 1), async (guard) => {
         const running = trackPromise(guard.run(() => sleep(100)));
         const controller = new AbortController();
         const queued = trackPromise(guard.run(successfulWork, controller.signal));
@@ -364,8 +378,8 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     id: 'P22',
-    rule: 'a time-out for one call aborts that call only',
-    ask: (library) =>
+    rule: 'a timeout for one call aborts that call only',
+    check: (library) =>
       withGuard(library.timeout(40), async (guard) => {
         const slowCall = ignoreRejection(guard.run(hangingWork));
         await sleep(20);

@@ -11,7 +11,9 @@ export function formatSize(report: SizeReport): string {
   const rows = [['operation', 'size', ...COLUMNS], ...report.rows.map(formatCells)];
   const widths = (rows[0] as string[]).map((_, column) => Math.max(...rows.map((row) => row[column]?.length ?? 0)));
   const lines = rows.map((row) =>
-    row.map((cell, column) => (column === 0 ? cell.padEnd(widths[column] ?? 0) : cell.padStart(widths[column] ?? 0))).join('  '),
+    row
+      .map((cell, column) => (column === 0 ? cell.padEnd(widths[column] ?? 0) : cell.padStart(widths[column] ?? 0)))
+      .join('  '),
   );
   return [...lines, ...listFailures(report), ...formatNotes(report), `${report.seconds.toFixed(0)} s`].join('\n');
 }

@@ -29,16 +29,16 @@ const WATCHED_PUTS = { warmUp: 10_000, puts: 2_000, callers: 16, keys: 10_000 } 
 /** Revisions of a filled store. */
 interface Revisions {
   /** The revision after each key was written once. */
-  readonly filled: number;
+  readonly afterFill: number;
   /** The revision before the final writes, which resumed watches replay. */
-  readonly changing: number;
+  readonly beforeReplay: number;
 }
 
 interface Row {
   readonly name: string;
   readonly title: string;
   /** Whether the operation can be repeated immediately, with the same cost. */
-  readonly repeats: boolean;
+  readonly isRepeatable: boolean;
   readonly run: (subject: Subject, keys: number, revisions: Revisions, round: number) => Promise<void>;
 }
 
@@ -47,43 +47,43 @@ const ROWS: readonly Row[] = [
   {
     name: 'read',
     title: 'read all keys',
-    repeats: true,
+    isRepeatable: true,
     run: (subject, keys) => subject.range(0, keys),
   },
   {
     name: 'page',
     title: `read ${PAGE_KEYS.toLocaleString('en')} keys at an old revision`,
-    repeats: true,
-    run: (subject, keys, { filled: revision }) =>
+    isRepeatable: true,
+    run: (subject, keys, { afterFill: revision }) =>
       subject.range(keys / 10, PAGE_KEYS / 2, { limit: PAGE_KEYS, revision }),
   },
   {
     name: 'count',
     title: 'count all keys',
-    repeats: true,
+    isRepeatable: true,
     run: (subject) => subject.range(0, 0, { countOnly: true }),
   },
   {
     name: 'resume',
     title: `resume ${RESUME_PLAN.watches} watches, ${RESUME_PLAN.changes.toLocaleString('en')} changes behind`,
-    repeats: false,
-    run: (subject, _, { changing }) => subject.resume(RESUME_PLAN.watches, changing + 1, RESUME_PLAN.changes),
+    isRepeatable: false,
+    run: (subject, _, { beforeReplay }) => subject.resume(RESUME_PLAN.watches, beforeReplay + 1, RESUME_PLAN.changes),
   },
-  { name: 'backup', title: 'backup', repeats: true, run: (subject, keys) => subject.backup(keys) },
+  { name: 'backup', title: 'backup', isRepeatable: true, run: (subject, keys) => subject.backup(keys) },
   {
     name: 'delete',
     title: 'delete a tenth of the keys',
-    repeats: false,
+    isRepeatable: false,
     run: (subject, keys, _, round) => subject.delete((round * keys) / 10, ((round + 1) * keys) / 10),
   },
   {
     name: 'compact',
     title: 'compact a third of the history',
-    repeats: false,
-    run: async (subject, _, { filled, changing }, round) =>
-      subject.compact(Math.floor(filled + ((changing - filled) * (round + 1)) / ROUNDS)),
+    isRepeatable: false,
+    run: async (subject, _, { afterFill, beforeReplay }, round) =>
+      subject.compact(Math.floor(afterFill + ((beforeReplay - afterFill) * (round + 1)) / ROUNDS)),
   },
-  { name: 'restart', title: 'restart', repeats: false, run: async () => undefined },
+  { name: 'restart', title: 'restart', isRepeatable: false, run: async () => undefined },
 ];
 const PUTS_ROW = 'puts';
 const OUT_OF_TIME = 'no time was left';
@@ -113,15 +113,15 @@ export async function benchSize(progress: Progress, { quick, rows, sizes }: Benc
     throw new Error(`--size is one of ${[...plan.watches, ...plan.keys].join(', ')}, not ${invalidSize}`);
   const isSelected = (size: number): boolean => sizes.length === 0 || sizes.includes(size);
   // Watches and the largest stores come first, in case the time budget runs out.
-  for (const watches of plan.watches.filter(isSelected)) await run.besideWatches(watches);
-  for (const keys of plan.keys.filter(isSelected).toReversed()) await run.withKeys(keys);
+  for (const watches of plan.watches.filter(isSelected)) await run.measureWithWatches(watches);
+  for (const keys of plan.keys.filter(isSelected).toReversed()) await run.measureWithKeys(keys);
   const sortKey = ({ row, size }: RowResult): number => (row === PUTS_ROW ? 0 : size);
-  const measured = run.measured.toSorted((a, b) => sortKey(a) - sortKey(b));
+  const measured = run.results.toSorted((a, b) => sortKey(a) - sortKey(b));
   return { ...describeMachine(), seconds: run.elapsedMs / 1_000, rows: measured };
 }
 
 class SizeRun {
-  readonly measured: RowResult[] = [];
+  readonly results: RowResult[] = [];
   readonly #progress: Progress;
   readonly #rows: readonly string[];
   readonly #stores = installedStores();
@@ -138,7 +138,7 @@ class SizeRun {
     return performance.now() - this.#startMs;
   }
 
-  async withKeys(keys: number): Promise<void> {
+  async measureWithKeys(keys: number): Promise<void> {
     const rows = ROWS.filter(({ name }) => this.#rows.includes(name));
     if (rows.length === 0) return;
     await this.#withSubjects(
@@ -157,7 +157,7 @@ class SizeRun {
   }
 
   /** Measures puts while the given number of watches is open on unrelated prefixes. */
-  async besideWatches(watches: number): Promise<void> {
+  async measureWithWatches(watches: number): Promise<void> {
     if (!this.#rows.includes(PUTS_ROW)) return;
     const prepare = (subject: Subject): Promise<void> => prepareWatchedPuts(subject, watches);
     const title = `${WATCHED_PUTS.puts.toLocaleString('en')} puts, watches of other prefixes`;
@@ -221,7 +221,7 @@ class SizeRun {
       if (!this.#stores.includes(name)) return null;
       return failures[name] ?? aggregateCosts(costs[name]) ?? OUT_OF_TIME;
     };
-    this.measured.push({ ...row, polder: summarizeCost('polder'), etcd: summarizeCost('etcd') });
+    this.results.push({ ...row, polder: summarizeCost('polder'), etcd: summarizeCost('etcd') });
   }
 
   #log(description: string): void {
@@ -232,23 +232,23 @@ class SizeRun {
 /** Writes all keys, overwrites every tenth, and then makes the writes that resumed watches will replay. */
 async function fill(subject: Subject, keys: number): Promise<Revisions> {
   await subject.fill(keys);
-  const filled = await subject.revision();
+  const afterFill = await subject.revision();
   await subject.fill(keys, 10);
-  const changing = await subject.revision();
+  const beforeReplay = await subject.revision();
   await subject.fill(RESUME_PLAN.changes);
   // Wait for both stores to flush to disk, which they do at least once a second.
   await sleep(2_000);
-  return { filled, changing };
+  return { afterFill, beforeReplay };
 }
 
 export async function prepareWatchedPuts(subject: Subject, watches: number): Promise<void> {
   await subject.fill(WATCHED_PUTS.keys);
   await watchUnrelatedPrefixes(subject, watches);
-  await subject.putElsewhere(WATCHED_PUTS.warmUp, WATCHED_PUTS.callers);
+  await subject.putUnwatchedKeys(WATCHED_PUTS.warmUp, WATCHED_PUTS.callers);
 }
 
 export function measureWatchedPuts(subject: Subject): Promise<Cost> {
-  return subject.measured(() => subject.putElsewhere(WATCHED_PUTS.puts, WATCHED_PUTS.callers));
+  return subject.measure(() => subject.putUnwatchedKeys(WATCHED_PUTS.puts, WATCHED_PUTS.callers));
 }
 
 async function watchUnrelatedPrefixes(subject: Subject, count: number): Promise<void> {
@@ -256,18 +256,18 @@ async function watchUnrelatedPrefixes(subject: Subject, count: number): Promise<
   for (let i = 0; i < count; i++) watches.create({ key: `${formatKey(i)}/`, rangeEnd: `${formatKey(i)}0` });
   await withTimeout(
     OPERATION_TIMEOUT_MS,
-    watches.until(() => watches.created === count),
+    watches.waitUntil(() => watches.createdCount === count),
   );
 }
 
-async function measureRepeatedly(subject: Subject, { repeats }: Row, run: () => Promise<void>): Promise<Cost> {
+async function measureRepeatedly(subject: Subject, { isRepeatable }: Row, run: () => Promise<void>): Promise<Cost> {
   let count = 0;
-  const cost = await subject.measured(async () => {
+  const cost = await subject.measure(async () => {
     const startMs = performance.now();
     do {
       await run();
       count++;
-    } while (repeats && performance.now() - startMs < ROUND_MS);
+    } while (isRepeatable && performance.now() - startMs < ROUND_MS);
   });
   return { ...cost, ms: cost.ms / count, cpuMs: cost.cpuMs / count };
 }
@@ -295,5 +295,10 @@ function aggregateCosts(costs: readonly Cost[]): Cost | null {
   if (costs.length === 0) return null;
   const computeMedian = (figure: keyof Cost): number => median(costs.map((cost) => cost[figure]));
   const putMs = Math.max(...costs.map((cost) => cost.putMs));
-  return { ms: computeMedian('ms'), cpuMs: computeMedian('cpuMs'), residentBytes: computeMedian('residentBytes'), putMs };
+  return {
+    ms: computeMedian('ms'),
+    cpuMs: computeMedian('cpuMs'),
+    residentBytes: computeMedian('residentBytes'),
+    putMs,
+  };
 }

@@ -44,7 +44,12 @@ export class Subject {
   #connection: Http2Connection;
   #probeConnection: Http2Connection;
 
-  private constructor(name: ComparedStore, cluster: Cluster, connection: Http2Connection, probeConnection: Http2Connection) {
+  private constructor(
+    name: ComparedStore,
+    cluster: Cluster,
+    connection: Http2Connection,
+    probeConnection: Http2Connection,
+  ) {
     this.name = name;
     this.#cluster = cluster;
     this.#connection = connection;
@@ -88,7 +93,7 @@ export class Subject {
   }
 
   /** Puts keys of another prefix, with `callers` concurrent callers. */
-  async putElsewhere(count: number, callers: number): Promise<void> {
+  async putUnwatchedKeys(count: number, callers: number): Promise<void> {
     let next = 0;
     const runCaller = async (): Promise<void> => {
       while (next < count) {
@@ -140,7 +145,7 @@ export class Subject {
     const watches = this.watches();
     try {
       for (let i = 0; i < count; i++) watches.create({ key: PREFIX, rangeEnd: RANGE_END, startRevision });
-      await watches.until(() => watches.events >= count * eventsEach);
+      await watches.waitUntil(() => watches.eventCount >= count * eventsEach);
     } finally {
       watches.close();
     }
@@ -149,7 +154,7 @@ export class Subject {
   // ── measuring ─────────────────────────────────────────────────────────────────────────────────────────────
 
   /** Measures an operation while another client keeps putting a small value. */
-  async measured(operation: () => Promise<void>): Promise<Cost> {
+  async measure(operation: () => Promise<void>): Promise<Cost> {
     let isDone = false;
     let putMs = 0;
     const probes = (async () => {
@@ -203,7 +208,7 @@ export class Subject {
     }
     const startMs = performance.now();
     this.#cluster.startMember(this.#member);
-    await this.#cluster.untilServing(this.#member);
+    await this.#cluster.waitUntilServing(this.#member);
     const ms = performance.now() - startMs;
     await this.#connect();
     return { ms, cpuMs: this.#cluster.cpuMs(), residentBytes: this.#residentBytes(), putMs: ms };
@@ -215,7 +220,7 @@ export class Subject {
       await this.restart('SIGKILL');
     } catch {
       // A large store may need more time on a busy machine.
-      await this.#cluster.untilServing(this.#member);
+      await this.#cluster.waitUntilServing(this.#member);
       await this.#connect();
     }
   }
@@ -233,7 +238,10 @@ export class Subject {
 }
 
 function encodeKeyRange(from: number, to?: number): Uint8Array[] {
-  return [bytesField(1, Buffer.from(formatKey(from))), bytesField(2, Buffer.from(to === undefined ? RANGE_END : formatKey(to)))];
+  return [
+    bytesField(1, Buffer.from(formatKey(from))),
+    bytesField(2, Buffer.from(to === undefined ? RANGE_END : formatKey(to))),
+  ];
 }
 
 async function connectToMember({ members }: Cluster): Promise<Http2Connection> {

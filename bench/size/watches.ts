@@ -19,9 +19,9 @@ export class Watches {
   readonly #stream: ClientHttp2Stream;
   #buffered: Buffer = Buffer.alloc(0);
   /** Number of watches that the store has created. */
-  created = 0;
+  createdCount = 0;
   /** Number of events that have arrived, over all watches. */
-  events = 0;
+  eventCount = 0;
   #failure: Error | null = null;
   /** Wakes the waiting caller when data or an error arrives. */
   #wake: () => void = () => undefined;
@@ -46,7 +46,7 @@ export class Watches {
     this.#stream.write(Buffer.concat([header, message]));
   }
 
-  async until(isDone: () => boolean): Promise<void> {
+  async waitUntil(isDone: () => boolean): Promise<void> {
     while (!isDone()) {
       if (this.#failure !== null) throw this.#failure;
       await new Promise<void>((resolve) => {
@@ -79,8 +79,8 @@ export class Watches {
 
   #onResponse(message: Buffer): void {
     for (const fieldNumber of readFieldNumbers(message)) {
-      if (fieldNumber === EVENTS_FIELD) this.events++;
-      else if (fieldNumber === CREATED_FIELD) this.created++;
+      if (fieldNumber === EVENTS_FIELD) this.eventCount++;
+      else if (fieldNumber === CREATED_FIELD) this.createdCount++;
       else if (fieldNumber === CANCELED_FIELD) this.#fail(new Error('the store has canceled a watch'));
     }
   }

@@ -15,15 +15,15 @@ afterEach(async () => {
 /** The external system that jobs write to. It records completed jobs and rejects stale fencing tokens. */
 class Ledger {
   readonly done: string[] = [];
-  readonly refused: Claim[] = [];
-  repeats = 0;
+  readonly rejected: Claim[] = [];
+  duplicates = 0;
   readonly #tokens = new Map<string, number>();
 
   write(claim: Claim): void {
     const { job, token } = claim;
-    if (token < (this.#tokens.get(job) ?? 0)) return void this.refused.push(claim);
+    if (token < (this.#tokens.get(job) ?? 0)) return void this.rejected.push(claim);
     this.#tokens.set(job, token);
-    if (this.done.includes(job)) this.repeats++;
+    if (this.done.includes(job)) this.duplicates++;
     else this.done.push(job);
   }
 }
@@ -82,7 +82,7 @@ describe('the job scheduler', () => {
     if (survivor === undefined) throw new Error('two of three survive');
     await waitUntilFinished(survivor);
     expect(ledger.done.toSorted()).toEqual(JOBS.toSorted());
-    expect(ledger.repeats, 'job 7 was started again').toBeGreaterThan(0);
+    expect(ledger.duplicates, 'job 7 was started again').toBeGreaterThan(0);
   });
 
   it('applies each job’s effect once if a partitioned leader writes late', async () => {
@@ -105,6 +105,6 @@ describe('the job scheduler', () => {
     for (const { name } of all) network.heal(name);
     await waitUntilFinished(survivor);
     expect(ledger.done.toSorted()).toEqual(JOBS.toSorted());
-    expect(ledger.refused.map(({ job }) => job)).toContain('job 7');
+    expect(ledger.rejected.map(({ job }) => job)).toContain('job 7');
   });
 });

@@ -33,7 +33,8 @@ export default function broadcast(node: Node): void {
     .on('init', () => {
       for (const peer of node.peers) unacked.set(peer, new Set());
       setInterval(() => {
-        for (const [peer, messages] of unacked) if (messages.size > 0 && !inFlight.has(peer)) void sendBatch(peer, messages);
+        for (const [peer, messages] of unacked)
+          if (messages.size > 0 && !inFlight.has(peer)) void sendBatch(peer, messages);
       }, INTERVAL_MS);
       return {};
     })

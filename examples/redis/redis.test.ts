@@ -22,7 +22,7 @@ test('a lock that gets its expiry in the same command breaks no rule', async () 
   expect((await run(await reports(true), { seeds: 30 })).violations).toEqual([]);
 });
 
-test("redlock’s `using` lets a routine outlive its lock, but checking `expiration` does not", async () => {
+test('redlock’s `using` lets a routine outlive its lock, but checking `expiration` does not', async () => {
   const { violations } = await run(await contending('using'), untilBroken);
   expect(violations.map(({ rule }) => rule)).toEqual(['One holder']);
   expect((await run(await contending('acquire'), { seeds: violations[0]?.seed ?? 0 })).violations).toEqual([]);

@@ -85,8 +85,9 @@ export default scenario({
     direct(
       'orders', // The name of this custom workload.
       'none', // No built-in model: the check above verifies the history.
-      ({ draw, fresh }) => // `draw(n)` is a random integer below n, and `fresh()` is a unique value.
-        draw(8) === 0 ? { f: 'audit', key: '', value: null } : { f: 'order', key: '', value: fresh() },
+      (
+        { draw, fresh }, // `draw(n)` is a random integer below n, and `fresh()` is a unique value.
+      ) => (draw(8) === 0 ? { f: 'audit', key: '', value: null } : { f: 'order', key: '', value: fresh() }),
       ({ f }) => f === 'audit', // Audits are the read-only operations.
     ),
   )

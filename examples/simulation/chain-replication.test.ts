@@ -15,7 +15,7 @@ describe('chain replication', () => {
     expect(unseen(report)).toEqual([]);
   });
 
-  it('keeps the Update Propagation Invariant in every order of two writes, a time-out and a crash', () => {
+  it('keeps the Update Propagation Invariant in every order of two writes, a timeout and a crash', () => {
     const scope = { operations: TWO_WRITES, timeouts: 1, crashes: 1 };
     expect(chainReplication('none', 2).explore(scope)).toMatchObject({ complete: true, violation: null });
     const buggy = chainReplication('forwards early', 2).explore(scope);

@@ -22,7 +22,7 @@ describe('two-phase commit', () => {
     expect(report.sometimes['a member is in doubt']).toBeGreaterThan(10);
   });
 
-  it('agrees in every order within small bounds: one transaction, two time-outs, one crash', () => {
+  it('agrees in every order within small bounds: one transaction, two timeouts, one crash', () => {
     const scope = { operations: [{ f: 'commit', key: '', value: 1 }], timeouts: 2, crashes: 1 };
     expect(twoPhaseCommit('none', 3).explore(scope)).toMatchObject({ complete: true, violation: null });
     const buggy = twoPhaseCommit('decision', 3).explore(scope);

@@ -8,7 +8,7 @@ export interface LiveState {
   readonly cuts: readonly (readonly [from: number, to: number])[];
   /** The quorum size. */
   readonly majority: number;
-/** The actions that the server allows: cutting links, and stopping members. */
+  /** The actions that the server allows: cutting links, and stopping members. */
   readonly may: { readonly cut: boolean; readonly stop: boolean };
   /** The current load, or null until two samples have been taken. */
   readonly load: LiveLoad | null;
@@ -51,9 +51,9 @@ export interface LiveLoad {
 
 /** The history of the last hour. Data is collected only while a page is open. */
 export interface LivePast {
-/** The leader periods. */
+  /** The leader periods. */
   readonly reigns: readonly LeaderPeriod[];
-/** The latency samples. */
+  /** The latency samples. */
   readonly slowness: readonly LatencySample[];
 }
 

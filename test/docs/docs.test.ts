@@ -76,7 +76,9 @@ test('docs/LEARN.md names files of Raft that exist', () => {
   const [, section = ''] = text('docs/LEARN.md').split('\n## Read Raft\n');
   const mentioned = [...(section.split('\n## ')[0] ?? '').matchAll(/`([\w-]+\.ts)`/g)].map(([, name = '']) => name);
   const folder = join(root, 'packages/core/src/consensus');
-  const missing = mentioned.filter((name) => !existsSync(join(folder, 'raft', name)) && !existsSync(join(folder, name)));
+  const missing = mentioned.filter(
+    (name) => !existsSync(join(folder, 'raft', name)) && !existsSync(join(folder, name)),
+  );
   expect(mentioned.length).toBeGreaterThan(0);
   expect(missing).toEqual([]);
 });

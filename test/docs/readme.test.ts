@@ -75,7 +75,7 @@ describe.runIf(canIsolateNetwork)('the README', () => {
     const typed = command.replace('REPOSITORY_URL', `file://${scratch}/origin`);
     const running = terminal.start(typed, { needsRegistry: /^npm (ci|install)\b/.test(command) });
     if (staysUp === undefined) expect(await running.ended, `${command}\n${running.output()}`).toBe(exitCode);
-    else await running.printed(staysUp);
+    else await running.waitForOutput(staysUp);
     expect(running.output(), command).toMatch(prints);
     if (staysUp !== undefined && !command.includes('polder up')) await terminal.interruptAll();
   }

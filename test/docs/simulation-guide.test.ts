@@ -83,7 +83,9 @@ describe('the Node service', () => {
   const loadService = (name: string, server: string) =>
     loadScenario(name, { 'server.js': server, 'server.scenario.js': serviceScenario });
   const findViolation = () =>
-    (found ??= loadService('broken', service).then((broken) => expectFinding(broken, extractBlocks('Read the story')[0] ?? '')));
+    (found ??= loadService('broken', service).then((broken) =>
+      expectFinding(broken, extractBlocks('Read the story')[0] ?? ''),
+    ));
 
   /** Runs the guide's test file with `node --test` and returns its output. */
   async function runGuideTests(name: string): Promise<string> {

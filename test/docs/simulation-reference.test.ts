@@ -18,7 +18,9 @@ const BASES: Readonly<Record<string, string>> = {
 function parseOptions(file: string, name: string): [option: string, byDefault: string | undefined][] {
   const [, head = '', body = ''] =
     new RegExp(`^(?:export )?interface ${name}\\b(.*)\n([^]*?)^}`, 'm').exec(text(file)) ?? [];
-  const inherited = Object.entries(BASES).flatMap(([base, path]) => (head.includes(base) ? parseOptions(path, base) : []));
+  const inherited = Object.entries(BASES).flatMap(([base, path]) =>
+    head.includes(base) ? parseOptions(path, base) : [],
+  );
   const fields = [...body.matchAll(/([^]*?)^ {2}readonly (\w+)/gm)].filter(([field]) => !field.includes('@deprecated'));
   const declared = fields.map(([, comment = '', option = '']): [string, string | undefined] => [
     option,

@@ -56,7 +56,7 @@ describe('two-phase commit', () => {
 
   test('a commit before everyone has prepared is found with and without symmetry, after five actions (E9)', () => {
     for (const symmetry of [undefined, bySorting, bySortingStates]) {
-      const { violation } = explore(twoPhaseCommit({ managers: 3, hasty: true, ...(symmetry && { symmetry }) }));
+      const { violation } = explore(twoPhaseCommit({ managers: 3, commitsEarly: true, ...(symmetry && { symmetry }) }));
       expect(violation?.property).toBe('consistent');
       expect(violation?.described).toEqual(['prepare 0', 'prepare 1', 'chooseToAbort 2', 'commit', 'obeyCommit 0']);
     }

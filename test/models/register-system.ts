@@ -69,7 +69,9 @@ export function registerSystem<Server, Internal>(
     next: (state, envelope) => {
       const at = state.network.indexOf(encode(envelope));
       const remaining = { ...state, network: state.network.filter((_, i) => i !== at) };
-      return envelope.to < serverCount ? deliverToServer(protocol, remaining, envelope) : deliverToClient(remaining, envelope);
+      return envelope.to < serverCount
+        ? deliverToServer(protocol, remaining, envelope)
+        : deliverToClient(remaining, envelope);
     },
     encode,
     describe: ({ from, to, message }) =>
@@ -103,10 +105,18 @@ function start<Server, Internal>(
   const valueForClient = (id: number) => String.fromCharCode(65 + id - serverCount);
   return {
     servers: Array.from({ length: serverCount }, (_, id) => protocol.start(id)),
-    clients: ids.map((id) => ({ awaits: id, open: { value: valueForClient(id), after: ids.map(() => 0) }, completed: [] })),
+    clients: ids.map((id) => ({
+      awaits: id,
+      open: { value: valueForClient(id), after: ids.map(() => 0) },
+      completed: [],
+    })),
     network: withMessages<Internal>(
       [],
-      ids.map((id) => ({ from: id, to: id % serverCount, message: { type: 'put', request: id, value: valueForClient(id) } })),
+      ids.map((id) => ({
+        from: id,
+        to: id % serverCount,
+        message: { type: 'put', request: id, value: valueForClient(id) },
+      })),
     ),
   };
 }

@@ -31,15 +31,16 @@ export interface TwoPhaseOptions {
   readonly managers: number;
   readonly symmetry?: (state: TwoPhaseState) => TwoPhaseState;
   /** Whether the transaction manager commits without having heard from everyone. */
-  readonly hasty?: boolean;
+  readonly commitsEarly?: boolean;
 }
 
 export function twoPhaseCommit(options: TwoPhaseOptions): Model<TwoPhaseState, TwoPhaseAction> {
   const working: Manager = { state: 'working', sentPrepared: false, heardPrepared: false };
-  const all = (state: TwoPhaseState, expectedState: ManagerState) => state.managers.every((manager) => manager.state === expectedState);
+  const all = (state: TwoPhaseState, expectedState: ManagerState) =>
+    state.managers.every((manager) => manager.state === expectedState);
   return {
     initial: () => [{ managers: Array.from({ length: options.managers }, () => working), decision: 'none' }],
-    actions: (state) => enabledActions(state, options.hasty === true),
+    actions: (state) => enabledActions(state, options.commitsEarly === true),
     next,
     encode: ({ managers, decision }) =>
       decision +

@@ -31,6 +31,10 @@ export function selectTests(folder: string): string[] {
         specifier.replace(/'|node:/g, ''),
       );
       const isPlain = !/^\/\/ Flags:/m.test(text) && required.includes('../common');
-      return isPlain && required.every((each) => MODULES.has(each)) && !FORBIDDEN_PATTERNS.some((pattern) => pattern.test(code));
+      return (
+        isPlain &&
+        required.every((each) => MODULES.has(each)) &&
+        !FORBIDDEN_PATTERNS.some((pattern) => pattern.test(code))
+      );
     });
 }

@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { expect, it } from 'vitest';
 import { KNOWN_DIFFERENCES, SKIPPED } from './accepted.ts';
-import { canIsolate, runTests, prepare } from './outcomes.ts';
+import { canIsolate, prepare, runTests } from './outcomes.ts';
 
 const LIMIT_MS = 1_800_000;
 const toFileNames = (reasons: typeof KNOWN_DIFFERENCES): string[] =>
@@ -23,7 +23,9 @@ it("passes Node's own tests, rejects unsupported APIs, or differs for a known re
     outcomes.filter(([, outcome]) => outcome.startsWith(kind)),
   );
   const others = `${refused.length} are refused, ${differing.length} differ, ${passingInNode.length - selected.length} are left out`;
-  console.log(`Of ${passingInNode.length} tests that pass in Node ${process.version}, ${passed.length} pass, ${others}.`);
+  console.log(
+    `Of ${passingInNode.length} tests that pass in Node ${process.version}, ${passed.length} pass, ${others}.`,
+  );
   expect(differing.filter(([name]) => !expectedDifferences.includes(name))).toEqual([]);
   expect(
     passed.filter(([name]) => expectedDifferences.includes(name)),

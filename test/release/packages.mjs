@@ -5,7 +5,7 @@ import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { pack } from '../../scripts/pack.ts';
-import { repositoryOf } from '../../scripts/repository.ts';
+import { readRepository } from '../../scripts/repository.ts';
 import { install } from './install.mjs';
 
 const nodePackages = process.argv.length > 2 ? process.argv.slice(2) : ['this'];
@@ -122,7 +122,7 @@ let calls = 0;
 const value = await users.run(() => { if (++calls < 3) throw new Error('not yet'); return calls; });
 if (value !== 3) throw new Error('retry is wrong here');
 const hung = await timeout(20).tryRun(() => new Promise(() => {}));
-if (hung.ok || hung.error.code !== 'TIMEOUT') throw new Error('the time-out did not end a call that hangs');
+if (hung.ok || hung.error.code !== 'TIMEOUT') throw new Error('the timeout did not end a call that hangs');
 if (simulateContention(10, 'full', 1).calls < 10) throw new Error('the simulation is wrong here');
 if (new VirtualPlatform().now() !== 0) throw new Error('virtual time does not begin at 0');
 console.log('resilience runs on', process.version);
@@ -238,7 +238,7 @@ function execute(command, parameters, options) {
 }
 
 const project = temporaryDirectory();
-const files = pack(join(project, 'tarballs'), repositoryOf(process.env));
+const files = pack(join(project, 'tarballs'), readRepository(process.env));
 
 writeFileSync(join(project, 'package.json'), JSON.stringify({ name: 'empty', private: true, type: 'module' }));
 install(project, ...files, ...compilers);
@@ -320,7 +320,8 @@ function runPrograms(node, cwd) {
     const [, expectedOutput] = /console\.log.*\/\/ ([^:\n]+)/.exec(sample);
     writeFileSync(join(cwd, 'sample.mjs'), sample);
     const printed = execute(node, ['sample.mjs'], execOptions).trim();
-    if (printed !== expectedOutput) throw new Error(`The README of ${name} promises "${expectedOutput}", but prints "${printed}"`);
+    if (printed !== expectedOutput)
+      throw new Error(`The README of ${name} promises "${expectedOutput}", but prints "${printed}"`);
   }
   console.log('READMEs: ok');
 

@@ -7,8 +7,8 @@ import { root, text } from '@polder/test-support/tree';
 import { expect, test } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
 import { copyPages } from '../../scripts/manual.ts';
-import { addAddresses, PACKAGES } from '../../scripts/pack.ts';
-import { relinked, repositoryOf } from '../../scripts/repository.ts';
+import { addRepositoryLinks, PACKAGES } from '../../scripts/pack.ts';
+import { readRepository, rewriteLinks } from '../../scripts/repository.ts';
 
 interface Manifest {
   readonly name: string;
@@ -28,12 +28,16 @@ const extractLinks = (page: string) =>
 
 test('all packages, their internal dependencies, the lock file and the changelog have one version', () => {
   const lock = JSON.parse(text('package-lock.json')) as { packages: Record<string, Manifest> };
-  const lockedVersions = ['', ...PACKAGES.map((name) => `packages/${name}`)].map((folder) => lock.packages[folder]?.version);
+  const lockedVersions = ['', ...PACKAGES.map((name) => `packages/${name}`)].map(
+    (folder) => lock.packages[folder]?.version,
+  );
   const dependencyVersions = packages.flatMap((each) =>
     internalDependencies({ ...each.dependencies, ...each.devDependencies }).map(([, wanted]) => wanted),
   );
   const newest = /^## (\d.+)$/m.exec(text('CHANGELOG.md'))?.[1];
-  expect([...new Set([...packages.map((each) => each.version), ...lockedVersions, ...dependencyVersions, newest])]).toEqual([version]);
+  expect([
+    ...new Set([...packages.map((each) => each.version), ...lockedVersions, ...dependencyVersions, newest]),
+  ]).toEqual([version]);
 });
 
 test('the deployment examples name the image of this version, and prefer a local copy', () => {
@@ -66,15 +70,15 @@ test('every package is published, after its dependencies', () => {
 });
 
 test('the address of the repository comes only from the environment', () => {
-  expect(repositoryOf({})).toBeNull();
+  expect(readRepository({})).toBeNull();
   const environment = { GITHUB_REPOSITORY: 'owner/name', GITHUB_SERVER_URL: 'https://git.example', GITHUB_SHA: 'abc' };
-  expect(repositoryOf(environment)).toEqual(REPOSITORY);
-  expect(() => repositoryOf({ GITHUB_REPOSITORY: 'name' })).toThrow('OWNER/NAME');
+  expect(readRepository(environment)).toEqual(REPOSITORY);
+  expect(() => readRepository({ GITHUB_REPOSITORY: 'name' })).toThrow('OWNER/NAME');
 });
 
 test('relative links are rewritten; anchors, absolute links and code are unchanged', () => {
   const unchangedText = '[c](#top) [d](https://example.org/x) `calls[0](x)`\n```\nlist[1](y)\n```\n';
-  const page = relinked(
+  const page = rewriteLinks(
     'docs/A.md',
     `[\`a\`](../src/a.ts#L3) ![b](b.svg) [b](b.svg) ${unchangedText}`,
     (path, isImage) => `/${isImage}/${path}`,
@@ -85,7 +89,7 @@ test('relative links are rewritten; anchors, absolute links and code are unchang
 test.each(PACKAGES)('the published package %s names its repository, and its README has only absolute links', (name) => {
   const [copy, directory] = [temporaryDirectory(), `packages/${name}`];
   for (const file of ['package.json', 'README.md']) cpSync(join(root, directory, file), join(copy, file));
-  addAddresses(copy, directory, REPOSITORY);
+  addRepositoryLinks(copy, directory, REPOSITORY);
   const repository = { type: 'git', url: 'git+https://git.example/owner/name.git', directory };
   expect(JSON.parse(readFileSync(join(copy, 'package.json'), 'utf8'))).toEqual({
     ...readManifest(directory),

@@ -60,7 +60,8 @@ const ROWS = {
 
 describe.each(Object.entries(ROWS))('the folders of %s', (name, rows) => {
   const source = `packages/${name}/src/`;
-  const findRow = (path: string) => rows.findIndex((row) => row.includes(path.slice(source.length).split('/')[0] ?? ''));
+  const findRow = (path: string) =>
+    rows.findIndex((row) => row.includes(path.slice(source.length).split('/')[0] ?? ''));
   const topFolder = (path: string) => path.slice(source.length).split('/')[0];
   const production = sources.filter(
     (path) =>
@@ -207,9 +208,9 @@ describe('imports across packages', () => {
         const [, owner] = /^(packages\/[^/]+\/|test\/support\/)(?:src|dist)\//.exec(target) ?? [];
         return owner !== undefined && !path.startsWith(owner);
       });
-    expect(crossPackageImports.filter((each) => !isAllowed(each)).map(({ path, target }) => `${path} imports ${target}`)).toEqual(
-      [],
-    );
+    expect(
+      crossPackageImports.filter((each) => !isAllowed(each)).map(({ path, target }) => `${path} imports ${target}`),
+    ).toEqual([]);
   });
 
   // loaded-modules.test.ts observes what a running member loads. These two rules cover all other commands.

@@ -22,7 +22,7 @@ describe.runIf(canIsolateNetwork)('polder up', () => {
 
   async function up(data: string): Promise<RunningCommand> {
     const cluster = terminal.start(`${POLDER} up --members 1 --data ${data}`);
-    await cluster.printed(/stays up/);
+    await cluster.waitForOutput(/stays up/);
     return cluster;
   }
 
@@ -38,7 +38,7 @@ describe.runIf(canIsolateNetwork)('polder up', () => {
   });
 
   test('uses other ports if another program listens on 2380', async () => {
-    await terminal.start(`exec node -e "net.createServer().listen(2380, () => console.log('up'))"`).printed(/up/);
+    await terminal.start(`exec node -e "net.createServer().listen(2380, () => console.log('up'))"`).waitForOutput(/up/);
     expect((await up('a')).output()).toContain('does not use the default port 2379');
   });
 

@@ -52,7 +52,11 @@ beforeAll(async () => {
 afterAll(() => server.close().closeAllConnections());
 
 /** Passes the value to `use`, and then mutates it. */
-function mutateAfterUse<T>(value: T, use: (value: T) => Promise<Response>, change: (value: T) => unknown): Promise<Response> {
+function mutateAfterUse<T>(
+  value: T,
+  use: (value: T) => Promise<Response>,
+  change: (value: T) => unknown,
+): Promise<Response> {
   const response = use(value);
   change(value);
   return response;
@@ -120,7 +124,8 @@ const REPLAYABLE: Record<string, CallStyle> = {
       (init) => call(url, init),
       (init) => (init.method = 'PUT'),
     ),
-  'a method with toString': (call, url) => mutateAfterUse(createStringable('delete'), (method) => call(url, { method }), overwrite),
+  'a method with toString': (call, url) =>
+    mutateAfterUse(createStringable('delete'), (method) => call(url, { method }), overwrite),
   Headers: withHeaders(
     () => new Headers({ a: '1' }),
     (headers) => headers.set('a', '2'),
@@ -171,7 +176,8 @@ const REPLAYABLE: Record<string, CallStyle> = {
 const STREAMED: Record<string, CallStyle> = {
   'a web stream': withBody(() => new Blob(['x']).stream()),
   'a stream of Node': withBody(() => Readable.from([Buffer.from('x')])),
-  'the body of a Request': (call, url) => mutateAfterUse(new Request(url, POST), call, (each) => each.text().catch(() => {})),
+  'the body of a Request': (call, url) =>
+    mutateAfterUse(new Request(url, POST), call, (each) => each.text().catch(() => {})),
   'the body of a Request, beside a null body': (call, url) => call(new Request(url, POST), { body: null }),
   'the body of a Request as init': (call, url) => call(url, new Request(url, POST)),
 };

@@ -10,10 +10,10 @@ import { afterAll, describe, expect, test } from 'vitest';
 import { call, invalid, VALID } from '../services/scenario-parts.ts';
 import {
   type AnyScenario,
+  type Bug,
   expectLine,
   expectStory,
   firstStory,
-  type Bug,
   loadScenario,
 } from './stories.test-support.ts';
 
@@ -32,7 +32,9 @@ test.each(BUGS)('the story of %s names the line', (...mistake) => expectStory(mi
 
 test.each(BUGS)('recording the story of %s does not change the run', async (_name, service) => {
   const serviceScenario = await loadScenario(service);
-  expect(await play(serviceScenario, 2, { onBegin: (begun) => new StoryRecorder(begun) })).toEqual(await play(serviceScenario, 2));
+  expect(await play(serviceScenario, 2, { onBegin: (begun) => new StoryRecorder(begun) })).toEqual(
+    await play(serviceScenario, 2),
+  );
 });
 
 test('a story quotes a multi-line call in full', async () => {

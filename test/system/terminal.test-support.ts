@@ -13,7 +13,7 @@ export interface RunningCommand {
   /** Resolves with the exit code, once every process that shares the output has ended. */
   readonly ended: Promise<number | null>;
   /** Resolves when the output matches, and rejects if the command ends before. */
-  readonly printed: (pattern: RegExp) => Promise<void>;
+  readonly waitForOutput: (pattern: RegExp) => Promise<void>;
   /** Sends a signal to the whole process group, as a terminal does for Ctrl-C. */
   readonly signal: (name: NodeJS.Signals) => void;
 }
@@ -66,7 +66,7 @@ export class Terminal {
     const running: RunningCommand = {
       output: () => output,
       ended,
-      printed: (pattern) =>
+      waitForOutput: (pattern) =>
         new Promise((resolve, reject) => {
           onOutput = () => pattern.test(output) && resolve();
           onOutput();

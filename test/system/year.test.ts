@@ -12,13 +12,16 @@ import { expect, test } from 'vitest';
 const RELEASED_COMMIT = '8eb0bdf';
 const UNSHARE_FLAGS = ['--net', '--mount', '--pid', '--fork', '--kill-child', '--mount-proc'];
 const project = fileURLToPath(new URL('../..', import.meta.url));
-const succeeds = (command: string, ...args: string[]): boolean => spawnSync(command, args, { cwd: project }).status === 0;
+const succeeds = (command: string, ...args: string[]): boolean =>
+  spawnSync(command, args, { cwd: project }).status === 0;
 const canRun =
   succeeds('unshare', ...UNSHARE_FLAGS, 'ip', 'link') &&
   succeeds('etcdctl', 'version') &&
   succeeds('git', 'cat-file', '-e', `${RELEASED_COMMIT}^{commit}`);
 if (!canRun)
-  console.warn(`SKIPPED: an operator's year needs Linux, root, iproute2, etcd-client, and the commit ${RELEASED_COMMIT}`);
+  console.warn(
+    `SKIPPED: an operator's year needs Linux, root, iproute2, etcd-client, and the commit ${RELEASED_COMMIT}`,
+  );
 
 /** Builds the first release with the dependencies of this checkout. */
 function buildReleased(directory: string): void {
@@ -44,7 +47,7 @@ function buildReleased(directory: string): void {
 }
 
 test.runIf(canRun)(
-  "a year of operations loses no acknowledged write",
+  'a year of operations loses no acknowledged write',
   () => {
     const scratch = temporaryDirectory();
     buildReleased(join(scratch, 'versions', RELEASED_COMMIT));

@@ -12,7 +12,7 @@ export interface CommandGroup {
 
 const RUN_HEADING = 'Commands to run a cluster:';
 const USE_HEADING = 'Commands to use it:';
-export const BREAK = 'Commands to break it:';
+export const BREAK_HEADING = 'Commands to break it:';
 
 /**
  * Commands that run, use or break a cluster. Each command loads only its own group, so that a member, for example,
@@ -26,9 +26,17 @@ export const CLUSTER_GROUPS: readonly CommandGroup[] = [
     commands: ['member', 'transfer'],
     load: async () => (await import('./member/program.ts')).addMembers,
   },
-  { heading: RUN_HEADING, commands: ['snapshot'], load: async () => (await import('./snapshot/program.ts')).addSnapshot },
+  {
+    heading: RUN_HEADING,
+    commands: ['snapshot'],
+    load: async () => (await import('./snapshot/program.ts')).addSnapshot,
+  },
   { heading: RUN_HEADING, commands: ['serve'], load: async () => (await import('./serve/program.ts')).addServe },
-  { heading: RUN_HEADING, commands: ['reset-password'], load: async () => (await import('./access/program.ts')).addAccess },
+  {
+    heading: RUN_HEADING,
+    commands: ['reset-password'],
+    load: async () => (await import('./access/program.ts')).addAccess,
+  },
   {
     heading: USE_HEADING,
     commands: ['get', 'put', 'del', 'txn', 'watch', 'compact'],
@@ -43,9 +51,9 @@ export const CLUSTER_GROUPS: readonly CommandGroup[] = [
     commands: ['read', 'write', 'registers'],
     load: async () => (await import('./registers/program.ts')).addRegisters,
   },
-  { heading: BREAK, commands: ['tour'], load: async () => (await import('./tour/program.ts')).addTour },
+  { heading: BREAK_HEADING, commands: ['tour'], load: async () => (await import('./tour/program.ts')).addTour },
   {
-    heading: BREAK,
+    heading: BREAK_HEADING,
     commands: ['fail', 'recover', 'pause', 'resume', 'partition', 'heal', 'slow', 'lossy', 'corrupt'],
     load: async () => (await import('./cluster/program.ts')).addFaults,
   },

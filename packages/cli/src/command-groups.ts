@@ -1,13 +1,17 @@
-import { BREAK, CLUSTER_GROUPS, type CommandGroup } from './cluster-groups.ts';
+import { BREAK_HEADING, CLUSTER_GROUPS, type CommandGroup } from './cluster-groups.ts';
 
 const VERIFY_HEADING = 'Commands to verify histories and protocols:';
 
 /** All commands, in the order of the help. */
 export const GROUPS: readonly CommandGroup[] = [
   ...CLUSTER_GROUPS,
-  { heading: BREAK, commands: ['chaos'], load: async () => (await import('./chaos/program.ts')).addChaos },
+  { heading: BREAK_HEADING, commands: ['chaos'], load: async () => (await import('./chaos/program.ts')).addChaos },
   { heading: VERIFY_HEADING, commands: ['lab'], load: async () => (await import('./lab/program.ts')).addLab },
-  { heading: VERIFY_HEADING, commands: ['check'], load: async () => (await import('./commands/check-program.ts')).addCheck },
+  {
+    heading: VERIFY_HEADING,
+    commands: ['check'],
+    load: async () => (await import('./commands/check-program.ts')).addCheck,
+  },
   { heading: VERIFY_HEADING, commands: ['trace'], load: async () => (await import('./trace/command.ts')).addTrace },
   {
     heading: VERIFY_HEADING,
@@ -20,5 +24,9 @@ export const GROUPS: readonly CommandGroup[] = [
     load: async () => (await import('./simulate/compare/program.ts')).addCompare,
   },
   { heading: VERIFY_HEADING, commands: ['plan'], load: async () => (await import('./plan/command.ts')).addPlan },
-  { heading: VERIFY_HEADING, commands: ['maelstrom'], load: async () => (await import('./maelstrom/command.ts')).addMaelstrom },
+  {
+    heading: VERIFY_HEADING,
+    commands: ['maelstrom'],
+    load: async () => (await import('./maelstrom/command.ts')).addMaelstrom,
+  },
 ];

@@ -103,8 +103,11 @@ function findPid(name: string): number {
 }
 
 async function listMembers(): Promise<{ name: string; id: string; isLearner: boolean }[]> {
-  return (JSON.parse(await runMemberCommand('list', '--json')) as { members: { name: string; id: string; isLearner: boolean }[] })
-    .members;
+  return (
+    JSON.parse(await runMemberCommand('list', '--json')) as {
+      members: { name: string; id: string; isLearner: boolean }[];
+    }
+  ).members;
 }
 
 async function nextMemberId(): Promise<number> {
@@ -123,7 +126,16 @@ async function startJoiner(
   const clientPort = await freePort();
   const { id, peerPort } = reserved ?? { id: await nextMemberId(), peerPort: await freePort() };
   const ownEntry = `${name}=${id}@127.0.0.1:${peerPort}/127.0.0.1:${clientPort}`;
-  const flags = ['--name', name, '--cluster', readCluster().cluster, '--members', ownEntry, '--data', join(directory, name)];
+  const flags = [
+    '--name',
+    name,
+    '--cluster',
+    readCluster().cluster,
+    '--members',
+    ownEntry,
+    '--data',
+    join(directory, name),
+  ];
   const child = spawn(process.execPath, [COMMAND, 'serve', '--join', '--log-level', 'error', ...flags], {
     env: environment(),
     stdio: ['ignore', 'ignore', 'pipe'],
@@ -146,11 +158,11 @@ describe('membership of a cluster of processes', () => {
     for (let oldId = 1; oldId <= 5; oldId++) await runMemberCommand('replace', `m${oldId}`);
     expect(names()).toEqual(['m6', 'm7', 'm8', 'm9', 'm10']);
     for (const name of ['m10', 'm8', 'm6', 'm7']) await runMemberCommand('remove', name);
-    await load.end();
+    await load.stopAndReadBack();
     expect(names()).toEqual(['m9']);
     const verdict = checkHistory(load.recorder.events, { read: 100, write: 100, cas: 0 });
     expect(verdict.passed, verdict.lines.join('\n')).toBe(true);
-    expect(load.acknowledged.size).toBeGreaterThan(50);
+    expect(load.acknowledgedWrites.size).toBeGreaterThan(50);
     for (const removed of ['m1', 'm4', 'm6', 'm10']) {
       expect(readFileSync(join(data, `${removed}.log`), 'utf8')).toContain(`${removed} stopped (Removed)`);
     }
@@ -160,7 +172,10 @@ describe('membership of a cluster of processes', () => {
     // Simulates an interrupted run of the command.
     await sendControlRequest({ directory: data, file: readCluster() }, { type: 'join', id: 11 }, 'm1');
     const pidBefore = findPid('m1');
-    const added = JSON.parse(await runMemberCommand('add', 'm1', '--learner', '--json')) as { id: number; isLearner: boolean };
+    const added = JSON.parse(await runMemberCommand('add', 'm1', '--learner', '--json')) as {
+      id: number;
+      isLearner: boolean;
+    };
     expect(added).toMatchObject({ id: 11, isLearner: true });
     expect(findPid('m1')).toBe(pidBefore);
     await stop(cluster);

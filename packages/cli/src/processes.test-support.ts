@@ -25,7 +25,7 @@ export class TestProcess {
     onTestFinished(async () => void (await this.stop('SIGTERM')));
   }
 
-  async printed(text: string | RegExp): Promise<void> {
+  async waitForOutput(text: string | RegExp): Promise<void> {
     await expect.poll(() => this.out).toMatch(text);
   }
 

@@ -7,9 +7,9 @@ import { temporaryDirectory } from '@polder/test-support/directories';
 import { Command } from 'commander';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { GROUPS } from './command-groups.ts';
-import { unusedAddress } from './nobody.test-support.ts';
 import { runProgram } from './program.ts';
 import type { Terminal } from './terminal.ts';
+import { unusedAddress } from './unused-address.test-support.ts';
 
 let directory: string;
 
@@ -120,7 +120,11 @@ test('check exits with 0 for a linearizable history, and with 1 for a violation'
   const event = (index: number, type: string, f: string, value: unknown) =>
     JSON.stringify({ index, process: 0, type, f, key: 'k', value, time: index });
   const path = join(directory, 'history.jsonl');
-  const historyPrefix = [event(0, 'invoke', 'write', 'a'), event(1, 'ok', 'write', 'a'), event(2, 'invoke', 'read', null)];
+  const historyPrefix = [
+    event(0, 'invoke', 'write', 'a'),
+    event(1, 'ok', 'write', 'a'),
+    event(2, 'invoke', 'read', null),
+  ];
   writeFileSync(path, [...historyPrefix, event(3, 'ok', 'read', 'a')].join('\n'));
   expect((await run('check', path)).code).toBe(0);
   writeFileSync(path, [...historyPrefix, event(3, 'ok', 'read', null)].join('\n'));

@@ -23,8 +23,8 @@ function findCommand(start: string): string {
 
 /** A cluster with a small quota, and a queue on it. */
 class Deployment {
-  readonly added = new Set<number>();
-  readonly done = new Set<number>();
+  readonly addedJobs = new Set<number>();
+  readonly completedJobs = new Set<number>();
   #flags: readonly string[];
   #cluster!: ProcessCluster;
   #store!: Awaited<ReturnType<typeof connect>>;
@@ -50,7 +50,7 @@ class Deployment {
 
   /** The worker ends when the store closes. If it fails earlier, the unhandled rejection fails the test. */
   startWorker(): void {
-    void this.#queue.work(({ value }) => this.done.add(value.number), { concurrency: 16 });
+    void this.#queue.work(({ value }) => this.completedJobs.add(value.number), { concurrency: 16 });
   }
 
   /** Adds up to 100 jobs, a fifth of them in groups. Returns whether all fit within the quota. */
@@ -61,7 +61,7 @@ class Deployment {
           { number, padding: PADDING },
           { key: number % 5 === 0 ? `key ${number % 7}` : undefined },
         );
-        this.added.add(number);
+        this.addedJobs.add(number);
         return true;
       } catch (error) {
         if (!(error instanceof ClientError)) throw error;
@@ -73,7 +73,7 @@ class Deployment {
   }
 
   async isIdleOrFull(): Promise<boolean> {
-    if (this.done.size >= this.added.size) return true;
+    if (this.completedJobs.size >= this.addedJobs.size) return true;
     return (await this.#store.status()).some(
       (member) => member.problem === undefined && member.storedBytes >= QUOTA_BYTES,
     );
@@ -101,9 +101,9 @@ class Deployment {
     }
   }
 
-  async expectWorkedOff(): Promise<void> {
+  async expectDrained(): Promise<void> {
     await expect
-      .poll(() => [...this.added].filter((number) => !this.done.has(number)).length, { timeout: 180_000 })
+      .poll(() => [...this.addedJobs].filter((number) => !this.completedJobs.has(number)).length, { timeout: 180_000 })
       .toBe(0);
     await expect.poll(() => this.#queue.status()).toMatchObject({ waiting: 0, running: 0 });
     expect(await this.#queue.failed()).toEqual([]);
@@ -116,7 +116,7 @@ test('when finished jobs have filled the store, compaction alone lets a worker c
   deployment.startWorker();
   while (await deployment.addJobs()) await expect.poll(() => deployment.isIdleOrFull(), { interval: 250 }).toBe(true);
   await deployment.runCommand(findCommand('polder compact'));
-  await deployment.expectWorkedOff();
+  await deployment.expectDrained();
 });
 
 test('a worker started on a full store drains the backlog after compaction and a quota increase', async () => {
@@ -125,17 +125,17 @@ test('a worker started on a full store drains the backlog after compaction and a
   deployment.startWorker();
   await deployment.runCommand(findCommand('polder compact'));
   await deployment.restartWith(findCommand('polder serve'));
-  await deployment.expectWorkedOff();
-  expect(deployment.done.size).toBeGreaterThan(1_000);
+  await deployment.expectDrained();
+  expect(deployment.completedJobs.size).toBeGreaterThan(1_000);
 });
 
 test.skipIf(!(await hasEtcd()))('a backlog that has filled etcd drains after the steps for etcd', async () => {
   const deployment = await Deployment.start(etcdProgram(), '--quota-backend-bytes', 1);
   // etcd checks its file size only at the next commit, so some batches exceed the quota.
-  while (await deployment.addJobs()) expect(deployment.added.size).toBeLessThan(20_000);
+  while (await deployment.addJobs()) expect(deployment.addedJobs.size).toBeLessThan(20_000);
   deployment.startWorker();
   await deployment.restartWith(findCommand('etcd --'));
   await deployment.runCommand(findCommand('etcdctl'));
-  await deployment.expectWorkedOff();
-  expect(deployment.done.size).toBeGreaterThan(500);
+  await deployment.expectDrained();
+  expect(deployment.completedJobs.size).toBeGreaterThan(500);
 });

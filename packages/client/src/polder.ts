@@ -5,7 +5,7 @@ import { request as requestTls } from 'node:https';
 import { Readable } from 'node:stream';
 import type { TLSSocket } from 'node:tls';
 import { certificateProof, PROOF_HEADER } from './grpc/certificate-proof.ts';
-import { UNTRUSTED_CLIENT_HINT, explainTlsFailure } from './grpc/reasons.ts';
+import { MAY_DISTRUST, whyNotTrusted } from './grpc/reasons.ts';
 import { MEMBERSHIP_PATH, type MembershipRequest } from './membership.ts';
 import { ClientError, misused, redactAddress } from './support/error.ts';
 import { checkOptions, is } from './support/options.ts';
@@ -170,11 +170,11 @@ export class PolderMember {
 function noResponseError(error: unknown, hasCertificate = false): ClientError {
   // `fetch` puts the reason into the cause. A failure to connect to several addresses has a code, but no message.
   const reason = ((error as Error).cause ?? error) as NodeJS.ErrnoException;
-  const tlsProblem = explainTlsFailure(reason);
+  const tlsProblem = whyNotTrusted(reason);
   if (tlsProblem !== null) return new ClientError('NotTrusted', 'notApplied', tlsProblem, { cause: error });
   const outcome = reason.code === 'ECONNREFUSED' ? 'notApplied' : 'unknown';
   // A member verifies the client certificate after the handshake, so it can reject it only by closing the connection.
   const isDropped = hasCertificate && (reason.code === 'ECONNRESET' || reason.code === 'EPIPE');
-  const text = isDropped ? `the connection was closed: ${UNTRUSTED_CLIENT_HINT}` : reason.message || String(reason.code);
+  const text = isDropped ? `the connection was closed: ${MAY_DISTRUST}` : reason.message || String(reason.code);
   return new ClientError('NoAnswer', outcome, text, { cause: error });
 }

@@ -72,7 +72,9 @@ function extractDescription(source: string, name: string): string {
 
 test.each(POLICIES)('the doc comments of %s cover every option and its default', (_, file, declaration, defaults) => {
   const options = parseOptions(text(`packages/resilience/src/${file}.ts`), declaration);
-  const optionNames = Object.keys(defaults).filter((name) => declaration !== 'VotingOptions' || !(name in BREAKER_DEFAULTS));
+  const optionNames = Object.keys(defaults).filter(
+    (name) => declaration !== 'VotingOptions' || !(name in BREAKER_DEFAULTS),
+  );
   expect(
     options
       .map(({ name }) => name)
@@ -98,5 +100,7 @@ test('docs/RESILIENCE.md is up to date with the policy options (if not, run: npm
   const page = text(PAGE);
   const before = page.slice(0, page.indexOf(START_MARKER));
   const after = page.slice(page.indexOf(END_MARKER) + END_MARKER.length);
-  await expect(`${before}${START_MARKER}${sections.join('\n')}${END_MARKER}${after}`).toMatchFileSnapshot(`../../../${PAGE}`);
+  await expect(`${before}${START_MARKER}${sections.join('\n')}${END_MARKER}${after}`).toMatchFileSnapshot(
+    `../../../${PAGE}`,
+  );
 });

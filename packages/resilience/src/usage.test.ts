@@ -18,7 +18,13 @@ const ENTRY_POINTS: Record<string, unknown> = {
  * Exports that do not validate their arguments, because they take none or accept any value. `copyFetchArguments`
  * converts its arguments as `fetch` does.
  */
-const UNVALIDATED_EXPORTS = new Set(['registry', 'Registry', 'isResilienceError', 'ResilienceError', 'copyFetchArguments']);
+const UNVALIDATED_EXPORTS = new Set([
+  'registry',
+  'Registry',
+  'isResilienceError',
+  'ResilienceError',
+  'copyFetchArguments',
+]);
 const FUNCTIONS = Object.keys(ENTRY_POINTS).filter(
   (name) => typeof ENTRY_POINTS[name] === 'function' && !UNVALIDATED_EXPORTS.has(name),
 );
@@ -38,9 +44,12 @@ test.each(FUNCTIONS)('%s rejects invalid arguments with a usage hint', (name) =>
 const CALLABLE_WITHOUT_ARGUMENTS =
   /^(retry|retryBudget|RetryBudget|coalesce|staleCache|adaptiveLimit|throttle|[tT]elemetry|VirtualPlatform)$/;
 
-test.each(FUNCTIONS.filter((name) => !CALLABLE_WITHOUT_ARGUMENTS.test(name)))('%s rejects a call without arguments', (name) => {
-  expect(() => call(name)).toThrow(expect.objectContaining(MISCONFIGURED));
-});
+test.each(FUNCTIONS.filter((name) => !CALLABLE_WITHOUT_ARGUMENTS.test(name)))(
+  '%s rejects a call without arguments',
+  (name) => {
+    expect(() => call(name)).toThrow(expect.objectContaining(MISCONFIGURED));
+  },
+);
 
 const invalid = (value: unknown): never => value as never;
 const users = main.service('users');

@@ -53,7 +53,7 @@ test('a delayed link buffers 16 MiB, and drops anything beyond that', () => {
   const link = new FaultyLink(() => 0);
   onTestFinished(() => link.close());
   link.set({ type: 'delay', delayMs: 60_000 });
-  expect([16 * MIB - 1, 1, 1].map((bytes) => link.pass(bytes, () => undefined))).toEqual([true, true, false]);
+  expect([16 * MIB - 1, 1, 1].map((bytes) => link.forward(bytes, () => undefined))).toEqual([true, true, false]);
 });
 
 describe('sessions', () => {
@@ -71,16 +71,16 @@ describe('sessions', () => {
       const verdict = records.classify(id, 1, 7);
       return verdict.type === 'repeat' && verdict.result !== null;
     };
-    records.keep(0, DONE, new Uint8Array(64 * 1024 + 1));
+    records.record(0, DONE, new Uint8Array(64 * 1024 + 1));
     expect(keepsResult(0)).toBe(false);
     const result = new Uint8Array(64 * 1024);
-    for (let id = 1; id <= 513; id++) records.keep(id, DONE, result);
+    for (let id = 1; id <= 513; id++) records.record(id, DONE, result);
     expect([1, 2, 513].map(keepsResult)).toEqual([false, true, true]);
   });
 
   test('a retry must have the latest sequence number and the same command', () => {
     const records = new SessionRecords();
-    records.keep(1, { ...DONE, sequence: 2 }, utf8('result'));
+    records.record(1, { ...DONE, sequence: 2 }, utf8('result'));
     const verdicts = [records.classify(1, 2, 7), records.classify(1, 2, 8), records.classify(1, 1, 7)];
     expect(verdicts.map(({ type }) => type)).toEqual(['repeat', 'misused', 'overtaken']);
   });
@@ -93,7 +93,7 @@ describe('SQLite transactions that wait for a leader', () => {
       member: 1,
       boot: async () => 1,
       send: () => undefined,
-      contains: () => false,
+      hasOutcome: () => false,
     });
     const abort = new AbortController();
     const codes = argumentBytes.map((bytes) =>

@@ -46,7 +46,9 @@ describe.skipIf(lacksChromium)('the lab', () => {
     page.on('dialog', (dialog) => expect.fail(`a dialog says ${dialog.message()}`));
     const { origin } = new URL(address);
     const allowedOrigin = origin === 'null' ? 'file:' : origin;
-    page.on('request', (request) => expect(request.url(), request.url()).toMatch(new RegExp(`^(blob:)?${allowedOrigin}`)));
+    page.on('request', (request) =>
+      expect(request.url(), request.url()).toMatch(new RegExp(`^(blob:)?${allowedOrigin}`)),
+    );
     await page.goto(address);
     return page;
   }
@@ -81,7 +83,7 @@ describe.skipIf(lacksChromium)('the lab', () => {
     await page.setViewportSize(WIDE);
   }
 
-  test("shows a custom protocol, finds a failing run and explains it", async () => {
+  test('shows a custom protocol, finds a failing run and explains it', async () => {
     const page = await open(url);
     await waitForCaption(page, /^Client \d (asks|has its answer)/);
     await page.getByRole('button', { name: 'tickets <b>, 3 replicas, seed 1' }).waitFor();

@@ -24,7 +24,8 @@ describe.skipIf(lacksChromium)('files in the lab', () => {
   }
 
   const waitForTitle = (page: Page, text: RegExp) => page.locator('.about-file h1').filter({ hasText: text }).waitFor();
-  const waitForSelectedEvent = (page: Page, text: RegExp) => page.locator('.event-text').filter({ hasText: text }).waitFor();
+  const waitForSelectedEvent = (page: Page, text: RegExp) =>
+    page.locator('.event-text').filter({ hasText: text }).waitFor();
 
   async function drop(page: Page, name: string, text: string): Promise<void> {
     const file = `new File([${JSON.stringify(text)}], ${JSON.stringify(name)})`;

@@ -40,7 +40,9 @@ export async function runInPage(): Promise<PageReport> {
   await guard.run(() => fetch('/down'));
   const open = await guard.tryRun(() => fetch('/down'));
   const controller = new AbortController();
-  const pendingCall = users.tryRun((context) => fetch('/hang', { signal: context.signal }), { signal: controller.signal });
+  const pendingCall = users.tryRun((context) => fetch('/hang', { signal: context.signal }), {
+    signal: controller.signal,
+  });
   controller.abort('the user left');
   const aborted = await pendingCall;
   const slot = users.tryAcquire();

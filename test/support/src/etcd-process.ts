@@ -68,7 +68,7 @@ export async function startBreakableEtcd(): Promise<ProcessCluster> {
       const { self } = await waitFor(`the id of ${member.name}`, () => fetchLeaderView(member));
       const fromMember = new RegExp(`^X-Server-From: ${self}\\r$`, 'im');
       for (const [name, proxy] of proxies) {
-        proxy.refuses = (opening) => isIsolated && (name === member.name || fromMember.test(opening));
+        proxy.shouldReject = (opening) => isIsolated && (name === member.name || fromMember.test(opening));
         proxy.disconnect(true);
       }
     },

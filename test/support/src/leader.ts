@@ -19,7 +19,9 @@ export function waitForLeader<Member>(
     const index = views.findIndex((view) => view !== null && view.leader === view.self);
     const leaderView = views[index];
     if (leaderView === undefined || leaderView === null) return null;
-    return views.every((view) => view?.leader === leaderView.self && view.term === leaderView.term) ? (members[index] ?? null) : null;
+    return views.every((view) => view?.leader === leaderView.self && view.term === leaderView.term)
+      ? (members[index] ?? null)
+      : null;
   };
   return waitFor('a leader that all members follow', findLeader, options);
 }

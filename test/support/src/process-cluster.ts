@@ -49,7 +49,7 @@ export class ProcessCluster {
   /** Contains the members' data directories and any files that they share. */
   readonly directory = temporaryDirectory();
   readonly #program: ServerProgram;
-  readonly #isolated = new Set<ProcessMember>();
+  readonly #isolatedMembers = new Set<ProcessMember>();
   readonly #killAll = (): void => this.signal('SIGKILL');
   #output = '';
 
@@ -129,7 +129,7 @@ export class ProcessCluster {
       const message = `This cluster of ${this.#program.name} cannot be partitioned. Start a breakable one.`;
       throw Object.assign(new Error(message), { code: 'NotBreakable' });
     }
-    this.#isolated.add(member);
+    this.#isolatedMembers.add(member);
     await this.#program.setIsolated(member, true);
   }
 
@@ -141,12 +141,12 @@ export class ProcessCluster {
   async repair(): Promise<void> {
     this.signal('SIGCONT');
     for (const member of this.members) if (!isAlive(member)) this.startMember(member);
-    for (const member of this.#isolated) {
+    for (const member of this.#isolatedMembers) {
       // Healing talks to the member, which may just have been restarted.
       await waitFor(`a response from ${member.name}`, () => fetchLeaderView(member));
       await this.#program.setIsolated?.(member, false);
     }
-    this.#isolated.clear();
+    this.#isolatedMembers.clear();
     await this.leader();
   }
 

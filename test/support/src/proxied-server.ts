@@ -34,11 +34,11 @@ export interface ProxiedServer {
   compact(revision: number): Promise<unknown>;
   revoke(lease: bigint): Promise<unknown>;
   /** Enables authentication with the users `root` and `ann`, whose passwords are their names. `ann` may use keys below `a/`. */
-  guard(): Promise<void>;
+  enableAuth(): Promise<void>;
   /** Invalidates all auth tokens of the user `ann`. */
-  forgetLogins(): Promise<void>;
+  invalidateTokens(): Promise<void>;
   /** Returns the number of active watches on the server. */
-  watches(): Promise<number>;
+  countWatches(): Promise<number>;
   /** Stops everything and deletes the data. */
   close(): Promise<void>;
 }
@@ -80,7 +80,7 @@ async function serve(createRunner: CreateRunner): Promise<ProxiedServer> {
       runner = createRunner(members, `test-${++generation}`);
       await runner.start();
     },
-    guard: async () => {
+    enableAuth: async () => {
       for (const name of ['root', 'ann']) {
         await call('Auth/UserAdd', AuthUserAddRequest.encode({ name, password: name, options: undefined }).finish());
         await call('Auth/RoleAdd', AuthRoleAddRequest.encode({ name }).finish());
@@ -90,7 +90,7 @@ async function serve(createRunner: CreateRunner): Promise<ProxiedServer> {
       await call('Auth/RoleGrantPermission', AuthRoleGrantPermissionRequest.encode({ name: 'ann', perm }).finish());
       await call('Auth/AuthEnable', AuthEnableRequest.encode({}).finish());
     },
-    forgetLogins: async () => {
+    invalidateTokens: async () => {
       const root = AuthenticateRequest.encode({ name: 'root', password: 'root' }).finish();
       const { token } = AuthenticateResponse.decode(await call('Auth/Authenticate', root));
       // A password change invalidates the user's tokens even if the password stays the same.
@@ -100,7 +100,7 @@ async function serve(createRunner: CreateRunner): Promise<ProxiedServer> {
     compact: (revision) =>
       call('KV/Compact', CompactionRequest.encode({ revision: BigInt(revision), physical: true }).finish()),
     revoke: (ID) => call('Lease/LeaseRevoke', LeaseRevokeRequest.encode({ ID }).finish()),
-    watches: async () => {
+    countWatches: async () => {
       const metrics = await (await fetch(`http://127.0.0.1:${port}/metrics`)).text();
       return Number(/^etcd_debugging_mvcc_watcher_total (\d+)/m.exec(metrics)?.[1]);
     },

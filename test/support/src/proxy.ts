@@ -16,7 +16,7 @@ export class FaultyProxy {
   /** The port to which new connections are forwarded. */
   targetPort: number;
   /** Decides from a connection's first bytes whether to close it. */
-  refuses: (opening: string) => boolean = () => false;
+  shouldReject: (opening: string) => boolean = () => false;
   #dropResponseTrigger: string | null = null;
   bytesToClients = 0;
   readonly #server: Server;
@@ -43,22 +43,22 @@ export class FaultyProxy {
     return this.#links.size;
   }
 
-  /** Closes all connections, or those that `refuses` would close now. */
+  /** Closes all connections, or those that `shouldReject` would close now. */
   disconnect(onlyRejected = false): void {
     for (const { client, server, opening } of this.#links) {
-      if (onlyRejected && !this.refuses(opening)) continue;
+      if (onlyRejected && !this.shouldReject(opening)) continue;
       client.destroy();
       server.destroy();
     }
   }
 
   /** Forwards the next request that contains `text`, but closes its connection instead of delivering the response. */
-  loseAnswerTo(text: string): void {
+  dropResponseTo(text: string): void {
     this.#dropResponseTrigger = text;
   }
 
   /** Makes all current connections silently drop data in both directions. New connections are unaffected. */
-  swallow(): void {
+  blackhole(): void {
     for (const link of this.#links) link.isCut = true;
   }
 
@@ -76,7 +76,7 @@ export class FaultyProxy {
     let isDroppingResponse = false;
     client.on('data', (bytes: Buffer) => {
       link.opening ||= bytes.toString('latin1');
-      if (this.refuses(link.opening)) return void client.destroy();
+      if (this.shouldReject(link.opening)) return void client.destroy();
       if (this.#dropResponseTrigger !== null && bytes.includes(this.#dropResponseTrigger)) {
         isDroppingResponse = true;
         this.#dropResponseTrigger = null;

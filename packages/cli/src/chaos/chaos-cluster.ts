@@ -20,7 +20,7 @@ export interface ClusterObserver {
   /** Called with each member that joins, before it starts. */
   onJoining(member: ChaosMember): void;
   onStarted(member: string): void;
-  onLeads(member: string, term: number): void;
+  onElected(member: string, term: number): void;
   onStopped(member: string, lastLines: string, expectedCause: string | null): void;
 }
 
@@ -65,7 +65,7 @@ export class ChaosCluster extends Cluster<ChaosMember> {
     const observer = this.#observer;
     return new ChaosMember(this.#directory, entry, data, {
       onStarted: () => observer.onStarted(name),
-      onLeads: (term) => observer.onLeads(name, term),
+      onElected: (term) => observer.onElected(name, term),
       onStopped: (lastLines, expectedCause) => observer.onStopped(name, lastLines, expectedCause),
     });
   }
@@ -90,7 +90,8 @@ export class ChaosCluster extends Cluster<ChaosMember> {
       const isVoter = status?.members.some(({ id, isLearner }) => id === status.id && !isLearner) === true;
       return isVoter && !status.configuration.joint && knowsLeader(status) && canReadAllData(damagedMember.url);
     };
-    if ((await pollUntil(isRepaired, { limitMs, signal })) === null) return `${damagedMember.name} has not repaired itself`;
+    if ((await pollUntil(isRepaired, { limitMs, signal })) === null)
+      return `${damagedMember.name} has not repaired itself`;
     this.#damagedMember = null;
     return null;
   }
@@ -102,7 +103,7 @@ export class ChaosCluster extends Cluster<ChaosMember> {
     return null;
   }
 
-  protected override get unfinished(): readonly string[] {
+  protected override get pendingProblems(): readonly string[] {
     return this.#joinFailure === null ? [] : [`a new member could not join: ${this.#joinFailure}`];
   }
 

@@ -27,7 +27,7 @@ const LINKS_WAIT_MS = 1_000;
 
 export interface MemberObserver {
   readonly onStarted: () => void;
-  readonly onLeads: (term: number) => void;
+  readonly onElected: (term: number) => void;
   /** Called when the member exits without being killed. `expectedCause` is the fault that explains the exit, if any. */
   readonly onStopped: (lastLines: string, expectedCause: string | null) => void;
 }
@@ -79,11 +79,11 @@ export class ChaosMember implements ClusterMember {
   }
 
   get isPaused(): boolean {
-    return this.#process.paused;
+    return this.#process.isPaused;
   }
 
   /** Whether the process has replayed its write-ahead log since its last start. */
-  get serves(): boolean {
+  get isServing(): boolean {
     return this.#isServing;
   }
 
@@ -199,7 +199,7 @@ export class ChaosMember implements ClusterMember {
   }
 
   #onMessage(message: FromMember): void {
-    if (message.type === 'leads') return this.#observer.onLeads(message.term);
+    if (message.type === 'leads') return this.#observer.onElected(message.term);
     this.#isServing = true;
     this.#observer.onStarted();
     void this.#sendRules();

@@ -37,13 +37,13 @@ export interface LoadContext {
   readonly signal: AbortSignal;
   /** The load appends a message for each violation. */
   readonly failures: string[];
-  readonly say: (text: string) => void;
+  readonly log: (text: string) => void;
   /** Called by the load when one of its processes has exited unexpectedly. */
   readonly onStopped: (name: string, lastLines: string) => void;
 }
 
 /**
- * The clients of a run. The run calls `start`, injects and heals the faults, and then calls `settle`, `check`, `stop`
+ * The clients of a run. The run calls `start`, injects and heals the faults, and then calls `drain`, `check`, `stop`
  * and `result`.
  */
 export interface Load {
@@ -54,9 +54,9 @@ export interface Load {
   /** Called with every fault. Returns why it cannot be injected, or null. */
   apply?(fault: AnyFault): Promise<string | null>;
   /** Called with false before each fault, and with true when the cluster has recovered from a full `heal`. */
-  setCalm?(isCalm: boolean): void;
+  setFaultFree?(isCalm: boolean): void;
   /** Lets the clients finish, because members cannot be compared while writes continue. */
-  settle(): Promise<void>;
+  drain(): Promise<void>;
   /** Skipped if the run was interrupted, or the members did not converge. */
   check(cluster: ChaosCluster): Promise<void>;
   stop(): Promise<void>;
@@ -82,7 +82,7 @@ export type ChaosRecord = LoadResult & {
   /** The injected faults and their times. */
   readonly faultTimes: readonly TimedFault[];
   /** Number of the script's steps that the run reached. */
-  readonly played: number;
+  readonly stepsRun: number;
   /** An event log, as text. */
   readonly timeline: string;
   /** How many faults were skipped, by type and reason. */
@@ -123,7 +123,7 @@ export class ChaosRun {
       directory: options.directory,
       signal,
       failures: this.#failures,
-      say: (text) => this.#log(text),
+      log: (text) => this.#log(text),
       onStopped: (name, lastLines) => this.#onStopped(name, lastLines, null),
     });
   }
@@ -134,7 +134,7 @@ export class ChaosRun {
     const cluster = await ChaosCluster.start(directory, script.members, slowdown, {
       onJoining: (member) => load.onJoining?.(member),
       onStarted: (member) => this.#timeline.member(member, 'serves'),
-      onLeads: (member, term) => this.#timeline.member(member, `leads term ${term}`),
+      onElected: (member, term) => this.#timeline.member(member, `leads term ${term}`),
       onStopped: (member, lastLines, expectedCause) => this.#onStopped(member, lastLines, expectedCause),
     });
     const stopController = new AbortController();
@@ -142,7 +142,7 @@ export class ChaosRun {
       await this.#waitUntilReady(cluster);
       await load.start(cluster);
       this.#startedMs = performance.now();
-      this.#timeline.begin();
+      this.#timeline.start();
       this.#timeline.watchClients(() => load.successes, stopController.signal);
       await this.#injectAll(cluster);
       if (await this.#recover(cluster)) await load.check(cluster);
@@ -155,7 +155,7 @@ export class ChaosRun {
     return {
       ...load.result(),
       faultTimes: this.#injectedFaults,
-      played: this.#stepsPlayed,
+      stepsRun: this.#stepsPlayed,
       timeline: this.#timeline.format(),
       leftOut: this.#skipCounts,
       failures: this.#failures,
@@ -166,7 +166,9 @@ export class ChaosRun {
   async #waitUntilReady(cluster: ChaosCluster): Promise<void> {
     const problem = await cluster.waitForConvergence(START_LIMIT_MS, this.#signal);
     if (problem === null) return;
-    const reason = this.#signal.aborted ? 'Interrupted' : `The members did not start within ${START_LIMIT_MS / 1_000} s`;
+    const reason = this.#signal.aborted
+      ? 'Interrupted'
+      : `The members did not start within ${START_LIMIT_MS / 1_000} s`;
     const logs = this.#failures.length === 0 ? '' : `\n${this.#failures.join('\n')}`;
     throw new CommandError(ExitCode.unknown, `${reason}: ${problem}. Nothing was tested.${logs}`);
   }
@@ -198,16 +200,16 @@ export class ChaosRun {
     const atUs = Math.round((performance.now() - this.#startedMs) * 1_000);
     const member = 'member' in fault ? cluster.members.find(({ entry }) => entry.id === fault.member) : undefined;
     this.#timeline.fault(text, 'process' in fault ? `p${fault.process}` : member?.entry.name);
-    if (!isRepairStep(fault)) this.#load.setCalm?.(false);
+    if (!isRepairStep(fault)) this.#load.setFaultFree?.(false);
     const skipReason =
       ('process' in fault ? null : await cluster.apply(fault)) ?? (await this.#load.apply?.(fault)) ?? null;
     if (skipReason === null || isRepairStep(fault)) {
       this.#injectedFaults.push({ atUs, fault });
-      return `${this.#timeline.now}: ${text}`;
+      return `${this.#timeline.elapsedText}: ${text}`;
     }
     const skipKey = `${fault.type} (${skipReason})`;
     this.#skipCounts[skipKey] = (this.#skipCounts[skipKey] ?? 0) + 1;
-    return `${this.#timeline.now}: skipped: ${text} (${skipReason})`;
+    return `${this.#timeline.elapsedText}: skipped: ${text} (${skipReason})`;
   }
 
   /**
@@ -218,21 +220,21 @@ export class ChaosRun {
     await cluster.waitForRepair(REPAIR_LIMIT_MS, this.#signal);
     const target = this.#load.successes + RECOVERY_SUCCESSES;
     await pollUntil(() => this.#load.successes >= target, { limitMs: SUCCESS_WAIT_LIMIT_MS, signal: this.#signal });
-    this.#load.setCalm?.(true);
+    this.#load.setFaultFree?.(true);
   }
 
   #formatProgress(): string {
     const { script, forMs } = this.#options;
     const faultCount = countFaults({ faults: this.#injectedFaults });
     const operations = pluralize(this.#load.successes, 'operation');
-    const { now } = this.#timeline;
+    const { elapsedText } = this.#timeline;
     if (forMs !== undefined)
-      return `${now} of ${formatDuration(forMs)}: ${pluralize(faultCount, 'fault')}, ${operations} done`;
-    return `${now}: ${faultCount} of ${pluralize(countFaults(script), 'fault')}, ${operations} done`;
+      return `${elapsedText} of ${formatDuration(forMs)}: ${pluralize(faultCount, 'fault')}, ${operations} done`;
+    return `${elapsedText}: ${faultCount} of ${pluralize(countFaults(script), 'fault')}, ${operations} done`;
   }
 
   #log(text: string): void {
-    this.#terminal.progress(`${this.#timeline.now}: ${text}`);
+    this.#terminal.progress(`${this.#timeline.elapsedText}: ${text}`);
   }
 
   /** Heals all faults and stops the load. Returns whether the members have converged. */
@@ -241,7 +243,7 @@ export class ChaosRun {
     this.#log('all faults end; waiting until the clients have finished and the members have converged');
     this.#timeline.fault('all faults end');
     await cluster.repair();
-    await this.#load.settle();
+    await this.#load.drain();
     const problem =
       (await cluster.waitForRepair(RECOVERY_LIMIT_MS, this.#signal)) ??
       (await cluster.waitForConvergence(RECOVERY_LIMIT_MS, this.#signal));

@@ -39,14 +39,14 @@ async function runChaos(args: readonly string[], onLine: (line: string, interrup
     onLine(line, () => child.kill('SIGINT'));
   }
   const [code] = await exit;
-  return { code, out, said: stderr.join('\n') };
+  return { code, out, stderr: stderr.join('\n') };
 }
 
 test('the README’s script breaks a real cluster, which loses no data and is removed afterwards', async () => {
   const [, script = ''] = /```json\n(\{\n {2}"members".*?)```/s.exec(readFileSync(README, 'utf8')) ?? [];
   const path = join(directory, 'faults.json');
   writeFileSync(path, script);
-  const { code, out, said: stderr } = await runChaos([path, '--json']);
+  const { code, out, stderr } = await runChaos([path, '--json']);
   expect(code, out + stderr).toBe(0);
   const result = JSON.parse(out);
   expect(result).toMatchObject({ outcome: 'valid', leftOut: {}, failures: [], interrupted: false });
@@ -76,7 +76,7 @@ test('no stale state is served after all members restart or a new one joins', as
     { type: 'pause', member: 4 },
   ].map((fault, i) => ({ atUs: (1 + 3 * i) * 1_000_000, do: 'fault', fault }));
   writeFileSync(path, JSON.stringify({ script }));
-  const { code, out, said: stderr } = await runChaos([path, '--json']);
+  const { code, out, stderr } = await runChaos([path, '--json']);
   expect(code, out + stderr).toBe(0);
   const { faults, revisions, leftOut } = JSON.parse(out);
   expect([faults, leftOut]).toEqual([{ join: 1, restartAll: 3, pause: 1 }, {}]);
@@ -95,7 +95,7 @@ test('members recover from successive disk stalls, bit rot and wipes', async () 
     { type: 'storeRot', member: 3, pick: 100_000 },
   ].map((fault, i) => ({ atUs: (1 + i) * 1_000_000, do: 'fault', fault }));
   writeFileSync(path, JSON.stringify({ script }));
-  const { code, out, said: stderr } = await runChaos([path, '--json']);
+  const { code, out, stderr } = await runChaos([path, '--json']);
   expect(code, out + stderr).toBe(0);
   const { faults, leftOut } = JSON.parse(out);
   expect(faults).toEqual({ diskStall: 1, wipe: 1, storeRot: 1 });
@@ -103,11 +103,7 @@ test('members recover from successive disk stalls, bit rot and wipes', async () 
 });
 
 test('Ctrl-C ends the run, its members and their data', async () => {
-  const {
-    code,
-    out,
-    said: stderr,
-  } = await runChaos(['--seed', '1', '--faults', '20'], (line, interrupt) => {
+  const { code, out, stderr } = await runChaos(['--seed', '1', '--faults', '20'], (line, interrupt) => {
     if (/^\d+\.\d s: member/.test(line)) interrupt();
   });
   expect(code, stderr).toBe(2);
@@ -121,7 +117,7 @@ async function runWorkload(fixture: string, faults: readonly (readonly [number, 
   const script = faults.map(([second, fault]) => ({ atUs: second * 1_000_000, do: 'fault', fault }));
   writeFileSync(path, JSON.stringify({ members: 1, script }));
   const workload = fileURLToPath(new URL(`workload/${fixture}.fixture.ts`, import.meta.url));
-  const { code, out, said: stderr } = await runChaos([path, '--workload', workload, '--json']);
+  const { code, out, stderr } = await runChaos([path, '--workload', workload, '--json']);
   return { code, told: out + stderr, result: JSON.parse(out) };
 }
 
@@ -188,11 +184,14 @@ test('the README’s workload runs under random faults for the requested duratio
     /```js\n([^`]*?export default \{\n {2}processes.*?)```/s.exec(readFileSync(README, 'utf8')) ?? [];
   writeFileSync(join(directory, 'counter.mjs'), module);
   symlinkSync(fileURLToPath(new URL('../../../../node_modules', import.meta.url)), join(directory, 'node_modules'));
-  const {
-    code,
-    out,
-    said: stderr,
-  } = await runChaos(['--workload', join(directory, 'counter.mjs'), '--for', '15s', '--seed', '3']);
+  const { code, out, stderr } = await runChaos([
+    '--workload',
+    join(directory, 'counter.mjs'),
+    '--for',
+    '15s',
+    '--seed',
+    '3',
+  ]);
   expect(code, out + stderr).toBe(0);
   expect(out).toMatch(/found nothing wrong after [1-9]\d* faults.*counted to [1-9]/s);
 });
@@ -210,6 +209,6 @@ test.each([
   ['many.mjs', 'export default { processes: 99, run() {}, check() {} }', 'must be an integer from 1 to 32'],
 ])('rejects the workload %s before it starts a member', async (name, text, reason) => {
   if (text !== null) writeFileSync(join(directory, name), text);
-  const { code, said: stderr } = await runChaos(['--workload', join(directory, name)]);
+  const { code, stderr } = await runChaos(['--workload', join(directory, name)]);
   expect([code, stderr]).toEqual([2, expect.stringContaining(reason)]);
 });

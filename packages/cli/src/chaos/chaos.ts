@@ -6,7 +6,7 @@ import { polderCommand, shellWord } from '../shell-word.ts';
 import { formatDuration, pluralize } from '../simulate/duration.ts';
 import type { Terminal } from '../terminal.ts';
 import { ChaosRun, type Load, type LoadContext } from './chaos-run.ts';
-import { countFaults, type FaultScript, DEFAULT_MEMBER_COUNT, readScript } from './fault-script.ts';
+import { countFaults, DEFAULT_MEMBER_COUNT, type FaultScript, readScript } from './fault-script.ts';
 import { generateFaults } from './random-faults.ts';
 import { RegisterLoad } from './register-load.ts';
 import { checkRun, formatResultJson, formatResultText, toExitCode } from './result.ts';
@@ -55,7 +55,7 @@ export async function chaos(
   const options = { script, slowdown, forMs: flags.for, directory: files.members, load };
   const record = await new ChaosRun(options, terminal, signal).run();
   if (flags.for !== undefined)
-    files.writeScript({ ...script, faults: script.faults.slice(0, record.played) }, slowdown);
+    files.writeScript({ ...script, faults: script.faults.slice(0, record.stepsRun) }, slowdown);
   const result = checkRun(record);
   const exitCode = toExitCode(result);
   const { script: faults, timeline, history, events } = files;

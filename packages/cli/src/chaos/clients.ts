@@ -23,7 +23,7 @@ interface Member {
 
 /** An acknowledged write to a key that nobody else writes, with the name of the member that acknowledged it. */
 interface AcknowledgedWrite {
-  readonly by: string;
+  readonly memberName: string;
   readonly key: string;
   readonly value: string;
 }
@@ -60,7 +60,7 @@ export class Clients {
     return this.#recorder.events;
   }
 
-  get ledger(): ReadonlyMap<string, string> {
+  get acknowledgedValues(): ReadonlyMap<string, string> {
     return this.#acknowledgedValues;
   }
 
@@ -91,7 +91,10 @@ export class Clients {
   }
 
   /** Runs `operate` with a new client that is connected to one member. */
-  async at<T>({ url }: Member, operate: (client: RecordedClient, member: EtcdClient) => Promise<T>): Promise<T> {
+  async withClient<T>(
+    { url }: Member,
+    operate: (client: RecordedClient, member: EtcdClient) => Promise<T>,
+  ): Promise<T> {
     const member = clientFor([url]);
     try {
       return await operate(new RecordedClient(this.#recorder, this.#padsValues), member);
@@ -102,8 +105,8 @@ export class Clients {
 
   /** Tries once to write a new key. Returns null if the member did not acknowledge it. */
   async write(member: Member, timeoutMs: number): Promise<AcknowledgedWrite | null> {
-    const { key, value, outcome } = await this.at(member, (...args) => this.#writeOnce(...args, timeoutMs));
-    return outcome.type === 'ok' ? { by: member.name, key, value } : null;
+    const { key, value, outcome } = await this.withClient(member, (...args) => this.#writeOnce(...args, timeoutMs));
+    return outcome.type === 'ok' ? { memberName: member.name, key, value } : null;
   }
 
   /** Writes to all `members` concurrently, with retries, and returns the first acknowledged write. */
@@ -114,11 +117,11 @@ export class Clients {
     let first: AcknowledgedWrite | null = null;
     const describeFailure = (): string => `no write is acknowledged by ${members.map(({ name }) => name).join(', ')}`;
     const attempts = members.map((member) =>
-      this.at(member, (client, connection) =>
+      this.withClient(member, (client, connection) =>
         expectEventually(async () => {
           if (first !== null) return first;
           const { key, value, outcome } = await this.#writeOnce(client, connection, timeoutMs);
-          if (outcome.type === 'ok') first ??= { by: member.name, key, value };
+          if (outcome.type === 'ok') first ??= { memberName: member.name, key, value };
           return first;
         }, describeFailure),
       ),
@@ -126,15 +129,15 @@ export class Clients {
     return Promise.race(attempts);
   }
 
-  untilRead(member: Member, key: string): Promise<string | null> {
-    return this.at(member, (...args) => readWithRetries(...args, key));
+  readWithRetries(member: Member, key: string): Promise<string | null> {
+    return this.withClient(member, (...args) => readWithRetries(...args, key));
   }
 
   /**
    * Reads all keys, and returns a message for each acknowledged write that is lost. The reads are added to the history,
    * so a lost write also violates linearizability.
    */
-  async lostWrites(): Promise<string[]> {
+  async findLostWrites(): Promise<string[]> {
     const keys = [...this.#keys];
     const lost: string[] = [];
     const read = async (client: RecordedClient, member: EtcdClient): Promise<void> => {
@@ -145,7 +148,9 @@ export class Clients {
       }
     };
     const members = this.#members;
-    await Promise.all(Array.from({ length: READERS }, (_, n) => this.at(members[n % members.length] as Member, read)));
+    await Promise.all(
+      Array.from({ length: READERS }, (_, n) => this.withClient(members[n % members.length] as Member, read)),
+    );
     return lost;
   }
 
@@ -162,7 +167,7 @@ export class Clients {
       const { name, client: member } = members[memberIndex] as (typeof members)[number];
       const minRevision = this.#revisionLog?.newest(name) ?? 0;
       const outcome = await operate(client, member);
-      if (outcome.type === 'ok' && outcome.written !== undefined) this.#reportWrite(name, minRevision, outcome.written);
+      if (outcome.type === 'ok' && outcome.write !== undefined) this.#reportWrite(name, minRevision, outcome.write);
       const failed = outcome.type === 'info' || (outcome.type === 'fail' && outcome.failure !== null);
       if (failed) memberIndex = (memberIndex + 1) % members.length;
       await sleep(failed ? FAILURE_DELAY_MS : thinkMs);

@@ -99,7 +99,7 @@ export class Cluster<Member extends ClusterMember = ClusterMember> {
   }
 
   /** Reasons why the cluster has not converged, apart from the members' states. */
-  protected get unfinished(): readonly string[] {
+  protected get pendingProblems(): readonly string[] {
     return [];
   }
 
@@ -129,7 +129,7 @@ export class Cluster<Member extends ClusterMember = ClusterMember> {
         if (!knowsLeader(status)) return [`${name} knows no leader`];
         return status.applied === maxCommit ? [] : [`${name} has applied ${status.applied} of ${maxCommit} entries`];
       });
-      problems.push(...this.unfinished);
+      problems.push(...this.pendingProblems);
       return problems.length === 0;
     };
     return (await pollUntil(hasConverged, { limitMs, signal })) === null ? problems.join('; ') : null;
@@ -164,7 +164,7 @@ export class Cluster<Member extends ClusterMember = ClusterMember> {
 
   async #changeLinks<Result>(change: () => Result): Promise<Result> {
     const result = change();
-    await Promise.all(this.members.map((member) => member.setLinks(this.#links.rulesOf(member.id, this.members))));
+    await Promise.all(this.members.map((member) => member.setLinks(this.#links.rulesFor(member.id, this.members))));
     return result;
   }
 }

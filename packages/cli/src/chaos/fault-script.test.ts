@@ -3,7 +3,8 @@ import { expect, test } from 'vitest';
 import { parseScript, readScript } from './fault-script.ts';
 
 const faultStep = (fault: object, atUs = 1): object => ({ atUs, do: 'fault', fault });
-const scriptJson = (steps: readonly object[], fields: object = {}): string => JSON.stringify({ ...fields, script: steps });
+const scriptJson = (steps: readonly object[], fields: object = {}): string =>
+  JSON.stringify({ ...fields, script: steps });
 
 test('fills in defaults, and sorts the steps by time', () => {
   const text = scriptJson([
@@ -60,14 +61,20 @@ test.each([
   [scriptJson([faultStep({ type: 'pause' })]), 'a pause, needs "member": an integer'],
   [scriptJson([faultStep({ type: 'pause', member: 4 })]), 'names member 4, and there are only 3'],
   [scriptJson([faultStep({ type: 'restartAll', how: 'softly' })]), 'needs "how": stop, kill or power'],
-  [scriptJson([faultStep({ type: 'partition', links: [1, 2] })]), 'needs "links": the links to cut, each as [from, to]'],
+  [
+    scriptJson([faultStep({ type: 'partition', links: [1, 2] })]),
+    'needs "links": the links to cut, each as [from, to]',
+  ],
   [scriptJson([faultStep({ type: 'diskSlow', member: 1, times: 'very' })]), 'needs "times": an integer from 1'],
 ])('rejects %s, and says what to do', (text, message) => {
   expect(() => parseScript(text)).toThrow(message);
 });
 
 test('fills in the defaults of process faults', () => {
-  const text = scriptJson([faultStep({ type: 'cutOff', process: 2 }), faultStep({ type: 'shiftClock', process: 1, aheadMs: -5 })]);
+  const text = scriptJson([
+    faultStep({ type: 'cutOff', process: 2 }),
+    faultStep({ type: 'shiftClock', process: 1, aheadMs: -5 }),
+  ]);
   expect(parseScript(text, 2).faults.map(({ fault }) => fault)).toEqual([
     { type: 'cutOff', process: 2, how: 'silent' },
     { type: 'shiftClock', process: 1, driftPpm: 0, aheadMs: -5 },

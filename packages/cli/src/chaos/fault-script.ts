@@ -34,12 +34,12 @@ export interface FaultScript {
 
 /** Whether this step is a repair rather than a fault. */
 export function isRepairStep(fault: AnyFault): boolean {
-  return 'process' in fault ? getFaultDefinition(fault).repairs?.(fault) === true : isRepair(fault);
+  return 'process' in fault ? getFaultDefinition(fault).isRepair?.(fault) === true : isRepair(fault);
 }
 
 export function describeAnyFault(fault: AnyFault): string {
   return 'process' in fault
-    ? `process ${fault.process} ${getFaultDefinition(fault).sentence(fault)}`
+    ? `process ${fault.process} ${getFaultDefinition(fault).describe(fault)}`
     : describeFault(fault);
 }
 
@@ -125,7 +125,9 @@ function parseClusterSize({ members = DEFAULT_MEMBER_COUNT }: Fields, isTrace: b
 function parseFault(fault: Fields, stepName: string): AnyFault {
   const { type } = fault;
   if (typeof type !== 'string' || !Object.hasOwn(FAULT_DEFINITIONS, type)) {
-    throw scriptError(`${stepName} has the fault ${JSON.stringify(type)}. There are ${Object.keys(FAULT_DEFINITIONS).join(', ')}`);
+    throw scriptError(
+      `${stepName} has the fault ${JSON.stringify(type)}. There are ${Object.keys(FAULT_DEFINITIONS).join(', ')}`,
+    );
   }
   const parsedFault = { ...fault };
   const { fields } = FAULT_DEFINITIONS[type] as (typeof FAULT_DEFINITIONS)[string];
@@ -152,7 +154,8 @@ function checkMembers(fault: Fault, members: number, stepName: string): void {
 
 /** Processes connect only to the initial members. */
 function checkProcess(fault: ProcessFault, processes: number, members: number, stepName: string): void {
-  if (processes === 0) throw scriptError(`${stepName} breaks a process of a workload. Name the workload with --workload`);
+  if (processes === 0)
+    throw scriptError(`${stepName} breaks a process of a workload. Name the workload with --workload`);
   if (fault.process > processes)
     throw scriptError(`${stepName} names process ${fault.process}, and there are only ${processes}`);
   const unknownMember = fault.type === 'cutOff' ? fault.members?.find((member) => member > members) : undefined;

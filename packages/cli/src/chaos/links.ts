@@ -10,7 +10,10 @@ const EQUIVOCATE: LinkFault = { peer: '*', direction: 'out', mode: 'lie', lie: '
 export type LinkList<Endpoint extends number | string> = readonly (readonly [Endpoint, Endpoint])[];
 
 /** Returns every link between the two groups, in both directions. */
-export function linksBetween<Endpoint extends number | string>(a: readonly Endpoint[], b: readonly Endpoint[]): LinkList<Endpoint> {
+export function linksBetween<Endpoint extends number | string>(
+  a: readonly Endpoint[],
+  b: readonly Endpoint[],
+): LinkList<Endpoint> {
   return a.flatMap((left) => b.flatMap((right) => [[left, right] as const, [right, left] as const]));
 }
 
@@ -57,7 +60,7 @@ export class Links {
    * started accepts new rules only once it has reached the leader, so a rule that blocked its outgoing traffic might
    * never be lifted.
    */
-  rulesOf(member: number, members: readonly { readonly id: number; readonly name: string }[]): LinkFault[] {
+  rulesFor(member: number, members: readonly { readonly id: number; readonly name: string }[]): LinkFault[] {
     const peers = members.filter(({ id }) => id !== member);
     const rules = peers.map(({ id, name: peer }): LinkFault => {
       const fault = this.isCut(id, member) ? { mode: 'block' as const } : this.#degradation();

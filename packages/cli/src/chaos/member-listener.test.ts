@@ -26,7 +26,9 @@ beforeEach(async () => {
   await start();
   failures = [];
   log = new RevisionLog(join(directory, 'revisions.jsonl'), failures);
-  listenerDone = new MemberListener({ name: 'm1', url: `http://127.0.0.1:${clientPort}` }, log).listen(stopController.signal);
+  listenerDone = new MemberListener({ name: 'm1', url: `http://127.0.0.1:${clientPort}` }, log).listen(
+    stopController.signal,
+  );
 });
 
 afterEach(async () => {

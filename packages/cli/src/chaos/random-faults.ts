@@ -101,12 +101,16 @@ function insertFaultFreePeriods(faults: readonly TimedFault[]): TimedFault[] {
 /** Each process has at most one fault at a time, independently of the other processes. */
 function generateProcessFaults(seed: number, members: number, processes: number, untilUs: number): TimedFault[] {
   const random = new SeededStream(seed, StreamPurpose.processes);
-  const randomOffset = (max: number): number => random.below(2 * max + 1) - max;
+  const randomOffset = (max: number): number => random.nextInt(2 * max + 1) - max;
   const ids = Array.from({ length: members }, (_, i) => i + 1);
   const faults: TimedFault[] = [];
   for (let process = 1; process <= processes; process++) {
-    for (let atUs = random.below(MAX_PROCESS_FAULT_GAP_US); atUs < untilUs; atUs += random.below(MAX_PROCESS_FAULT_GAP_US)) {
-      const [how, subset] = [random.pick(CUT_MODES), random.shuffled(ids).slice(random.below(members))];
+    for (
+      let atUs = random.nextInt(MAX_PROCESS_FAULT_GAP_US);
+      atUs < untilUs;
+      atUs += random.nextInt(MAX_PROCESS_FAULT_GAP_US)
+    ) {
+      const [how, subset] = [random.pick(CUT_MODES), random.shuffle(ids).slice(random.nextInt(members))];
       const [fault, repair] = random.pick<readonly [ProcessFault, ProcessFault]>([
         [
           { type: 'killProcess', process },
@@ -135,7 +139,7 @@ function generateProcessFaults(seed: number, members: number, processes: number,
         ],
       ]);
       faults.push({ atUs, fault });
-      atUs += random.below(MAX_PROCESS_FAULT_US);
+      atUs += random.nextInt(MAX_PROCESS_FAULT_US);
       faults.push({ atUs, fault: repair });
     }
   }
@@ -169,9 +173,9 @@ function generateMemberFaults(seed: number, members: number, faultPhaseUs: numbe
 function newDamageGenerator(seed: number, members: number): () => Fault[] {
   const random = new SeededStream(seed, StreamPurpose.damage);
   return () => {
-    const member = 1 + random.below(members);
+    const member = 1 + random.nextInt(members);
     if (findDamageBlocker(member, members, null) !== null) return [];
-    if (random.below(2) === 0) return [{ type: 'storeRot', member, pick: random.below(2 ** 30) }];
+    if (random.nextInt(2) === 0) return [{ type: 'storeRot', member, pick: random.nextInt(2 ** 30) }];
     return [
       { type: 'wipe', member },
       { type: 'restart', member },
@@ -225,7 +229,8 @@ const REVIVING_FAULTS: readonly string[] = ['resume', 'restart'];
 function trackEffect(fault: Fault, haltedMembers: Map<number, string>): boolean {
   const { until = fault.type } = FAULTS[fault.type];
   if (!('member' in fault)) {
-    for (const [member, revival] of haltedMembers) if (endsFault(fault, revival, [member])) haltedMembers.delete(member);
+    for (const [member, revival] of haltedMembers)
+      if (endsFault(fault, revival, [member])) haltedMembers.delete(member);
     return fault.type !== 'partition' || fault.links.length > 0;
   }
   if (fault.type === 'wipe') haltedMembers.set(fault.member, 'restart');

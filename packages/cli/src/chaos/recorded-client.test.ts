@@ -6,7 +6,7 @@ import { clientFor } from '../cluster/clients.ts';
 import type { LocatedCluster } from '../cluster/locate.ts';
 import { ExitCode } from '../exit-code.ts';
 import { callCluster } from '../kv/call-cluster.ts';
-import { unusedAddress } from '../nobody.test-support.ts';
+import { unusedAddress } from '../unused-address.test-support.ts';
 import { type OperationOutcome, RecordedClient, Recorder } from './recorded-client.ts';
 
 type ErrorStatus = readonly [code: number, message: string];
@@ -104,7 +104,9 @@ test('reports the rejection of one member rather than a failure to connect to an
 
 test('a write to a full store says how to free space', async () => {
   errorStatuses = [[8, 'etcdserver: mvcc: database space exceeded']];
-  await expect(runCommand('write', url)).rejects.toThrow(/nothing was written. Delete keys \(polder del .*polder compact/);
+  await expect(runCommand('write', url)).rejects.toThrow(
+    /nothing was written. Delete keys \(polder del .*polder compact/,
+  );
 });
 
 test('a read of a revision that does not exist yet says what to do', async () => {
@@ -116,7 +118,10 @@ test('a write that was never sent, or that was rejected, has failed', async () =
   expect(await runOperation('write', unreachableUrl)).toBe('fail');
   errorStatuses = [INVALID_ARGUMENT, INVALID_ARGUMENT];
   expect(await runOperation('write')).toBe('fail');
-  await expect(runCommand('write', url)).rejects.toMatchObject({ exitCode: ExitCode.failure, message: INVALID_ARGUMENT[1] });
+  await expect(runCommand('write', url)).rejects.toMatchObject({
+    exitCode: ExitCode.failure,
+    message: INVALID_ARGUMENT[1],
+  });
 });
 
 test('once a request was sent, only reads are retried (R23)', async () => {

@@ -22,7 +22,7 @@ export function decodeValue(value: Uint8Array | undefined): string {
 }
 
 export type OperationOutcome =
-  | { readonly type: 'ok'; readonly value: string | null; readonly written?: CompletedWrite }
+  | { readonly type: 'ok'; readonly value: string | null; readonly write?: CompletedWrite }
   /** The operation certainly had no effect. `failure` is null if a compare-and-set found another value. */
   | { readonly type: 'fail'; readonly failure: ClientError | null }
   /** The operation may have been applied, or may be applied later. */
@@ -58,7 +58,7 @@ export class RecordedClient {
     return this.#record('write', key, value, async () => {
       const request = { key: encoder.encode(key), value: this.#encodeValue(value) };
       const { header } = await member.call('write', 'put', request, { timeout: timeoutMs });
-      return { type: 'ok', value, written: { key, value, revision: Number(header?.revision) } };
+      return { type: 'ok', value, write: { key, value, revision: Number(header?.revision) } };
     });
   }
 
@@ -67,7 +67,7 @@ export class RecordedClient {
       const request = compareAndSet(encoder.encode(key), this.#encodeValue(expected), this.#encodeValue(next));
       const { header, succeeded } = await member.call('write', 'txn', request, { timeout: timeoutMs });
       if (!succeeded) return { type: 'fail', failure: null };
-      return { type: 'ok', value: next, written: { key, value: next, revision: Number(header?.revision) } };
+      return { type: 'ok', value: next, write: { key, value: next, revision: Number(header?.revision) } };
     });
   }
 

@@ -50,7 +50,7 @@ export class RegisterLoad implements Load {
     this.#listeners.push(new MemberListener(member, this.#revisions).listen(this.#stopController.signal));
   }
 
-  async settle(): Promise<void> {
+  async drain(): Promise<void> {
     await this.#clients?.pause();
   }
 
@@ -65,7 +65,7 @@ export class RegisterLoad implements Load {
   }
 
   async stop(): Promise<void> {
-    await this.settle();
+    await this.drain();
     this.#stopController.abort();
     await Promise.all(this.#listeners);
     await this.#revisions.close();
@@ -76,11 +76,11 @@ export class RegisterLoad implements Load {
   }
 
   async #readBack(clients: Clients): Promise<void> {
-    const { signal, failures, say } = this.#context;
+    const { signal, failures, log } = this.#context;
     if (signal.aborted) return;
-    say(`reading ${pluralize(clients.keys.size, 'key')}`);
+    log(`reading ${pluralize(clients.keys.size, 'key')}`);
     try {
-      const lostWrites = await clients.lostWrites();
+      const lostWrites = await clients.findLostWrites();
       failures.push(...lostWrites.map((each) => `an acknowledged write is lost: ${each}`));
     } catch (error) {
       failures.push(messageOf(error));
@@ -91,12 +91,15 @@ export class RegisterLoad implements Load {
   async #waitForWatches({ members }: ChaosCluster): Promise<void> {
     const { signal, failures } = this.#context;
     const lastRevision = Math.max(...members.map(({ name }) => this.#revisions.newest(name)));
-    const laggingMembers = (): ChaosMember[] => members.filter(({ name }) => this.#revisions.next(name) <= lastRevision);
+    const laggingMembers = (): ChaosMember[] =>
+      members.filter(({ name }) => this.#revisions.next(name) <= lastRevision);
     await pollUntil(() => laggingMembers().length === 0, { limitMs: WATCH_LIMIT_MS, signal });
     if (signal.aborted) return;
     for (const { name } of laggingMembers()) {
       const next = this.#revisions.next(name);
-      failures.push(`${name} has not delivered revision ${next} to its watch, although the store has reached ${lastRevision}.`);
+      failures.push(
+        `${name} has not delivered revision ${next} to its watch, although the store has reached ${lastRevision}.`,
+      );
     }
   }
 }

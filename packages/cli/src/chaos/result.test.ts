@@ -30,7 +30,7 @@ const createRecord = (changes: Partial<Extract<ChaosRecord, { history: unknown }
     { atUs: 1, fault: { type: 'crash', member: 1, power: true } },
     { atUs: 2, fault: { type: 'restart', member: 1 } },
   ],
-  played: 2,
+  stepsRun: 2,
   revisions: 400,
   timeline: '',
   leftOut: {},
@@ -58,6 +58,8 @@ test.each([
 });
 
 test('reports which faults of a trace were skipped', () => {
-  const text = formatResultText(checkRun(createRecord({ leftOut: { 'rot (the files of real members have other contents)': 3 } })));
+  const text = formatResultText(
+    checkRun(createRecord({ leftOut: { 'rot (the files of real members have other contents)': 3 } })),
+  );
   expect(text).toContain('skipped 3 rot (the files of real members have other contents)');
 });

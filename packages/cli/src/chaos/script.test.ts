@@ -2,7 +2,10 @@ import { expect, test } from 'vitest';
 import { pollUntil, runScript, type Step } from './script.ts';
 
 const HOUR_MS = 3_600_000;
-const failingStep: Step<string> = { description: 'fail', expects: () => Promise.reject(new Error('it did not follow')) };
+const failingStep: Step<string> = {
+  description: 'fail',
+  expects: () => Promise.reject(new Error('it did not follow')),
+};
 const step = (fault: string, afterMs = 0): Step<string> => ({ description: fault, afterMs, do: () => [fault] });
 
 test('injects a step’s faults before awaiting its expectation, and continues after a failed step', async () => {

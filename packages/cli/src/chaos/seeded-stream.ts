@@ -27,25 +27,25 @@ export class SeededStream {
   }
 
   /** Returns a random integer in [0, bound). */
-  below(bound: number): number {
+  nextInt(bound: number): number {
     return scaled(this.#next(), bound);
   }
 
   /** Returns a random number in [0, 1). */
-  unit(): number {
+  nextFloat(): number {
     return this.#next() / 0x100000000;
   }
 
   pick<T>(items: readonly T[]): T {
-    const item = items[this.below(items.length)];
+    const item = items[this.nextInt(items.length)];
     if (item === undefined) throw new RangeError('Cannot pick from an empty list');
     return item;
   }
 
-  shuffled<T>(items: readonly T[]): T[] {
+  shuffle<T>(items: readonly T[]): T[] {
     const remaining = [...items];
     const result: T[] = [];
-    while (remaining.length > 0) result.push(...remaining.splice(this.below(remaining.length), 1));
+    while (remaining.length > 0) result.push(...remaining.splice(this.nextInt(remaining.length), 1));
     return result;
   }
 

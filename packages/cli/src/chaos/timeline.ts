@@ -17,23 +17,23 @@ export class Timeline {
   readonly #lanes = new Map<string, EventRecorder>();
   #receivedClock = VectorClock.empty;
 
-  /** The time since `begin`, as text. */
-  get now(): string {
+  /** The time since `start`, as text. */
+  get elapsedText(): string {
     return this.#startedMs === null ? 'before' : `${((performance.now() - this.#startedMs) / 1_000).toFixed(1)} s`;
   }
 
-  begin(): void {
+  start(): void {
     this.#startedMs = performance.now();
   }
 
   /** `member` is the target of the fault, if it has exactly one. */
   fault(text: string, member?: string): void {
-    const { clock } = this.#getLane(FAULTS_LANE).receive(this.#receivedClock, `${this.now}: ${text}`);
-    if (member !== undefined) this.#getLane(member).receive(clock, `${this.now}: ${text}`);
+    const { clock } = this.#getLane(FAULTS_LANE).receive(this.#receivedClock, `${this.elapsedText}: ${text}`);
+    if (member !== undefined) this.#getLane(member).receive(clock, `${this.elapsedText}: ${text}`);
   }
 
   member(name: string, text: string): void {
-    this.#mergeClock(this.#getLane(name).send(`${this.now}: ${text}`));
+    this.#mergeClock(this.#getLane(name).send(`${this.elapsedText}: ${text}`));
   }
 
   /**
@@ -62,7 +62,9 @@ export class Timeline {
 
   /** The clients run in this process, so their events are causally after the faults injected so far. */
   #recordClientEvent(text: string): void {
-    this.#mergeClock(this.#getLane(CLIENTS_LANE).receive(this.#getLane(FAULTS_LANE).clock, `${this.now}: ${text}`));
+    this.#mergeClock(
+      this.#getLane(CLIENTS_LANE).receive(this.#getLane(FAULTS_LANE).clock, `${this.elapsedText}: ${text}`),
+    );
   }
 
   #mergeClock({ clock }: LoggedEvent): void {

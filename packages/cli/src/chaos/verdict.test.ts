@@ -34,7 +34,9 @@ test('rejects the history if any read is altered', () => {
   const reads = recordedHistory.filter((event) => event.type === 'ok' && event.f === 'read');
   expect(reads.length).toBeGreaterThan(10);
   for (const read of reads) {
-    const alteredHistory = recordedHistory.map((event) => (event === read ? { ...event, value: 'never written' } : event));
+    const alteredHistory = recordedHistory.map((event) =>
+      event === read ? { ...event, value: 'never written' } : event,
+    );
     const verdict = checkHistory(alteredHistory, LOW_MINIMUMS);
     expect(verdict.passed, `read ${read.index} altered`).toBe(false);
     expect(verdict.lines.join('\n')).toContain('NOT linearizable');
@@ -42,10 +44,14 @@ test('rejects the history if any read is altered', () => {
 });
 
 test('rejects the history if any acknowledged write that was read is removed', () => {
-  const writes = recordedHistory.filter((event) => isAcknowledgedWrite(event) && recordedHistory.some(isReadOf(event.value)));
+  const writes = recordedHistory.filter(
+    (event) => isAcknowledgedWrite(event) && recordedHistory.some(isReadOf(event.value)),
+  );
   expect(writes.length).toBeGreaterThan(5);
   for (const write of writes) {
-    const historyWithoutWrite = recordedHistory.filter((event) => !(event.f === 'write' && isSameOperation(event, write)));
+    const historyWithoutWrite = recordedHistory.filter(
+      (event) => !(event.f === 'write' && isSameOperation(event, write)),
+    );
     expect(historyWithoutWrite.length, 'its invocation and its acknowledgement').toBe(recordedHistory.length - 2);
     const verdict = checkHistory(historyWithoutWrite, LOW_MINIMUMS);
     expect(verdict.passed, `write ${write.index} dropped`).toBe(false);
@@ -56,7 +62,9 @@ test('rejects the history if any acknowledged write that was read is removed', (
 test('the final read of a key finds that its last acknowledged write is lost', () => {
   const write = recordedHistory.findLast((event) => isAcknowledgedWrite(event) && event.key.includes('/once/'));
   if (write === undefined) throw new Error('the recorded history holds such a write');
-  const historyWithLoss = recordedHistory.map((event) => (isReadOf(write.value)(event) ? { ...event, value: null } : event));
+  const historyWithLoss = recordedHistory.map((event) =>
+    isReadOf(write.value)(event) ? { ...event, value: null } : event,
+  );
   expect(checkHistory(historyWithLoss, LOW_MINIMUMS).passed).toBe(false);
 });
 

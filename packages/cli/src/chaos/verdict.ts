@@ -4,7 +4,8 @@ import { checkLinearizable, type HistoryEvent, type KvVerdict, type Verdict } fr
 export const MINIMUM_OK = { read: 200, write: 200, cas: 20 } as const;
 
 export function hasEnoughSuccesses(history: readonly HistoryEvent[]): boolean {
-  const countSuccesses = (operation: string): number => history.filter(({ type, f }) => type === 'ok' && f === operation).length;
+  const countSuccesses = (operation: string): number =>
+    history.filter(({ type, f }) => type === 'ok' && f === operation).length;
   return Object.entries(MINIMUM_OK).every(([f, minimum]) => countSuccesses(f) >= minimum);
 }
 

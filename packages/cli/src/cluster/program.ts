@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { BYZANTINE_FAULTS, type ByzantineFault } from '@polder/core';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { applyPlan, heal, type LinkPlan, parseGroup, planPartition } from '../commands/links.ts';
-import { collectStatus, explainMissingLeader, statusJson, statusTable } from '../commands/status.ts';
+import { collectStatus, explainMissingLeader, formatStatusJson, formatStatusTable } from '../commands/status.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { integer } from '../integer-flag.ts';
 import { polderCommand } from '../shell-word.ts';
@@ -36,7 +36,7 @@ export function addStatus(program: Command, terminal: Terminal): void {
     .action(async (options: ClusterFlags & { json?: boolean }) => {
       const located = locate(options);
       const rows = await collectStatus(located);
-      terminal.data(options.json ? statusJson(rows) : statusTable(rows));
+      terminal.data(options.json ? formatStatusJson(rows) : formatStatusTable(rows));
       const explanation = explainMissingLeader(rows);
       if (explanation !== null) terminal.progress(explanation);
       if (rows.every((row) => row.state === 'failed')) throw await unreachableError(located);

@@ -237,7 +237,10 @@ function overlappingOperations(key: string, f: string, values: readonly unknown[
 }
 
 test('check refers to clients by name, in text and in JSON', async () => {
-  const history = [...overlappingOperations('a', 'enqueue', [1], 'ann'), ...overlappingOperations('a', 'dequeue', [2], 'bob')].join('\n');
+  const history = [
+    ...overlappingOperations('a', 'enqueue', [1], 'ann'),
+    ...overlappingOperations('a', 'dequeue', [2], 'bob'),
+  ].join('\n');
   expect((await check(history)).out).toMatch(/Process bob dequeued 2.*process ann enqueue 1/s);
   const { violation } = JSON.parse((await check(history, '--json')).out);
   expect(violation).toMatchObject({ operation: { process: 'bob' }, order: [{ process: 'ann' }] });

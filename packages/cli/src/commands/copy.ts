@@ -98,7 +98,10 @@ async function connectOptions(
   user: string | undefined,
   passwordFile: string | undefined,
 ): Promise<ConnectOptions> {
-  const loginFlags = { ...(user === undefined ? {} : { user }), ...(passwordFile === undefined ? {} : { passwordFile }) };
+  const loginFlags = {
+    ...(user === undefined ? {} : { user }),
+    ...(passwordFile === undefined ? {} : { passwordFile }),
+  };
   const isWhole = await isWholeName({ ...files, ...loginFlags, endpoints: list });
   const login = resolveUser({ ...loginFlags, isWholeName: isWhole }, process.env);
   useCredentials(files);

@@ -10,7 +10,8 @@ export type LinkPlan = ReadonlyMap<string, readonly LinkFault[]>;
 export function parseGroup(text: string, memberNames: readonly string[]): string[] {
   const names = text.split(',').map((name) => name.trim());
   for (const name of names) {
-    if (!memberNames.includes(name)) throw usageError(`There is no member "${name}". The members are ${memberNames.join(', ')}.`);
+    if (!memberNames.includes(name))
+      throw usageError(`There is no member "${name}". The members are ${memberNames.join(', ')}.`);
   }
   if (new Set(names).size !== names.length) throw usageError(`"${text}" names a member twice.`);
   return names;

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { type MemberStatus, parseStatus } from '../cluster/member-http.ts';
-import { explainMissingLeader, statusJson, statusRow, statusTable } from './status.ts';
+import { explainMissingLeader, formatStatusJson, formatStatusTable, toStatusRow } from './status.ts';
 
 const memberNames = (count: number): string[] => Array.from({ length: count }, (_, index) => `m${index + 1}`);
 const voters = (count: number): ReadonlySet<string> => new Set(memberNames(count));
@@ -38,13 +38,13 @@ const memberEntry = (name: string, pid: number | null) => ({
   pid,
 });
 const rows = [
-  statusRow(memberEntry('m1', 100), leader, voters(5)),
-  statusRow(memberEntry('m2', null), null, voters(5)),
-  statusRow(memberEntry('m5', 105), cutOff, voters(5)),
+  toStatusRow(memberEntry('m1', 100), leader, voters(5)),
+  toStatusRow(memberEntry('m2', null), null, voters(5)),
+  toStatusRow(memberEntry('m5', 105), cutOff, voters(5)),
 ];
 
 test('status --json has exactly the documented fields, also for stopped members', () => {
-  expect(JSON.parse(statusJson(rows))).toEqual({
+  expect(JSON.parse(formatStatusJson(rows))).toEqual({
     members: [
       {
         name: 'm1',
@@ -87,32 +87,35 @@ test('status --json has exactly the documented fields, also for stopped members'
 
 test('a member without a majority is partitioned: two of three are a majority, two of four are not', () => {
   const reachesOne = { ...leader, peersReachable: ['m2'] };
-  expect(statusRow(memberEntry('m1', 1), reachesOne, voters(4)).state).toBe('partitioned');
-  expect(statusRow(memberEntry('m1', 1), reachesOne, voters(3)).state).toBe('healthy');
-  expect(statusRow(memberEntry('m1', 1), { ...leader, peersReachable: [] }, voters(1)).state).toBe('healthy');
+  expect(toStatusRow(memberEntry('m1', 1), reachesOne, voters(4)).state).toBe('partitioned');
+  expect(toStatusRow(memberEntry('m1', 1), reachesOne, voters(3)).state).toBe('healthy');
+  expect(toStatusRow(memberEntry('m1', 1), { ...leader, peersReachable: [] }, voters(1)).state).toBe('healthy');
 });
 
 test('learners do not count for a majority, and a member that waits to be added is joining', () => {
   const learner = { ...leader, name: 'm5', id: 5, role: 'follower', peersReachable: ['m1', 'm2'] };
-  expect(statusRow(memberEntry('m5', 1), learner, voters(4))).toMatchObject({ role: 'learner', state: 'partitioned' });
-  expect(statusRow(memberEntry('m5', 1), learner, voters(3))).toMatchObject({ role: 'learner', state: 'healthy' });
+  expect(toStatusRow(memberEntry('m5', 1), learner, voters(4))).toMatchObject({
+    role: 'learner',
+    state: 'partitioned',
+  });
+  expect(toStatusRow(memberEntry('m5', 1), learner, voters(3))).toMatchObject({ role: 'learner', state: 'healthy' });
   const reachesLearner = { ...leader, peersReachable: ['m5'] };
-  expect(statusRow(memberEntry('m1', 1), reachesLearner, voters(3)).state).toBe('partitioned');
+  expect(toStatusRow(memberEntry('m1', 1), reachesLearner, voters(3)).state).toBe('partitioned');
   const joining = { ...learner, name: 'm6', id: 6, peersReachable: [] };
-  expect(statusRow(memberEntry('m6', 1), joining, voters(5))).toMatchObject({ role: 'joining', state: 'joining' });
+  expect(toStatusRow(memberEntry('m6', 1), joining, voters(5))).toMatchObject({ role: 'joining', state: 'joining' });
 });
 
 test('explains a missing leader only for a new cluster', () => {
-  const fresh = statusRow(memberEntry('m5', 105), { ...cutOff, commit: 0 }, voters(5));
-  expect(explainMissingLeader([fresh, statusRow(memberEntry('m2', null), null, voters(5))])).toMatch(
+  const fresh = toStatusRow(memberEntry('m5', 105), { ...cutOff, commit: 0 }, voters(5));
+  expect(explainMissingLeader([fresh, toStatusRow(memberEntry('m2', null), null, voters(5))])).toMatch(
     /The first start needs/,
   );
   expect(explainMissingLeader(rows)).toBeNull();
-  expect(explainMissingLeader([statusRow(memberEntry('m2', null), null, voters(5))])).toBeNull();
+  expect(explainMissingLeader([toStatusRow(memberEntry('m2', null), null, voters(5))])).toBeNull();
 });
 
 test('the table has a row for each member, aligned columns, and dashes for missing values', () => {
-  const lines = statusTable(rows).split('\n');
+  const lines = formatStatusTable(rows).split('\n');
   expect(lines).toHaveLength(4);
   expect(lines[0]).toMatch(/^MEMBER {2}STATE {8}ROLE {6}TERM/);
   expect(lines[2]).toMatch(/^m2 {6}unreachable {2}- {9}- {5}-/);
@@ -121,8 +124,8 @@ test('the table has a row for each member, aligned columns, and dashes for missi
 });
 
 test('a member that rejects writes is shown with the reason, not as healthy', () => {
-  const full = statusRow(memberEntry('m1', 100), { ...leader, whyNoSpace: 'the quota is reached' }, voters(5));
-  const text = statusTable([full]);
+  const full = toStatusRow(memberEntry('m1', 100), { ...leader, whyNoSpace: 'the quota is reached' }, voters(5));
+  const text = formatStatusTable([full]);
   expect(text).toMatch(/^m1 +no space/m);
   expect(text).toContain('m1 refuses writes: the quota is reached');
   // The state in the JSON is a public API and must not change.
@@ -130,12 +133,12 @@ test('a member that rejects writes is shown with the reason, not as healthy', ()
 });
 
 test('a member with a CORRUPT alarm or a stalled disk is not shown as healthy', () => {
-  const corrupt = statusRow(memberEntry('m1', 100), { ...leader, whyCorrupt: 'the hashes differ' }, voters(5));
-  const stalled = statusRow(memberEntry('m2', 100), { ...leader, name: 'm2', isDiskStalled: true }, voters(5));
-  const text = statusTable([corrupt, stalled]);
+  const corrupt = toStatusRow(memberEntry('m1', 100), { ...leader, whyCorrupt: 'the hashes differ' }, voters(5));
+  const stalled = toStatusRow(memberEntry('m2', 100), { ...leader, name: 'm2', isDiskStalled: true }, voters(5));
+  const text = formatStatusTable([corrupt, stalled]);
   expect(text).toMatch(/^m1 +corrupt .*\nm2 +stalled /m);
   expect(text).toContain('m1 has the alarm CORRUPT: the hashes differ');
-  expect(JSON.parse(statusJson([corrupt])).members).toMatchObject([{ whyCorrupt: 'the hashes differ' }]);
+  expect(JSON.parse(formatStatusJson([corrupt])).members).toMatchObject([{ whyCorrupt: 'the hashes differ' }]);
 });
 
 test('treats an invalid status as no response', () => {

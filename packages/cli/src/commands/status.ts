@@ -38,7 +38,7 @@ export interface StatusRow {
 export async function collectStatus(located: LocatedCluster): Promise<StatusRow[]> {
   const statuses = await Promise.all(located.members.map(({ url }) => fetchStatus(url)));
   const voters = findVoters(statuses);
-  return located.members.map((member, index) => statusRow(member, statuses[index] ?? null, voters));
+  return located.members.map((member, index) => toStatusRow(member, statuses[index] ?? null, voters));
 }
 
 /** Returns the voters' names, from the newest configuration that any member knows. */
@@ -48,7 +48,7 @@ function findVoters(statuses: readonly (MemberStatus | null)[]): ReadonlySet<str
   return new Set((newest?.members ?? []).filter(({ isLearner }) => !isLearner).map(({ name }) => name));
 }
 
-export function statusRow(
+export function toStatusRow(
   member: LocatedCluster['members'][number],
   status: MemberStatus | null,
   voters: ReadonlySet<string>,
@@ -98,11 +98,11 @@ export function explainMissingLeader(rows: readonly StatusRow[]): string | null 
   return 'No leader yet. The first start needs 3 of 3 members, or 4 of 5. Start the missing members.';
 }
 
-export function statusJson(rows: readonly StatusRow[]): string {
+export function formatStatusJson(rows: readonly StatusRow[]): string {
   return JSON.stringify({ members: rows });
 }
 
-export function statusTable(rows: readonly StatusRow[]): string {
+export function formatStatusTable(rows: readonly StatusRow[]): string {
   const progress = ['TERM', 'COMMIT', 'APPLIED', 'LAST INDEX', 'KEYS', 'RULES'];
   const headers = ['MEMBER', 'STATE', 'ROLE', ...progress, 'CONNECTED TO', 'CLIENT URL', 'PID'];
   const cell = (value: string | number | null): string => (value === null ? '-' : String(value));

@@ -36,7 +36,8 @@ export async function watch(
   const range = { key: firstKey(key), rangeEnd: rangeEnd(key, end, options) };
   const nextRevision = 1 + (await readRevision(located, range));
   const firstRevision = options.rev ?? nextRevision;
-  if (firstRevision > nextRevision) terminal.progress(`Waiting for revision ${firstRevision}. The store is at ${nextRevision - 1}.`);
+  if (firstRevision > nextRevision)
+    terminal.progress(`Waiting for revision ${firstRevision}. The store is at ${nextRevision - 1}.`);
   let isLost = false;
   const client = clientFor(
     located.members.map(({ url }) => url),
@@ -50,7 +51,11 @@ export async function watch(
     },
   );
   try {
-    const changes = client.watch(range, { from: Math.min(firstRevision, nextRevision), previous: options.prevKv ?? false, signal });
+    const changes = client.watch(range, {
+      from: Math.min(firstRevision, nextRevision),
+      previous: options.prevKv ?? false,
+      signal,
+    });
     for await (const change of changes) if (change.revision >= firstRevision) print(change, options, terminal);
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;

@@ -71,7 +71,7 @@ test('other origins cannot load the code of a scenario', async () => {
   const { fragment, files } = prepareFiles(null, { name: 'a&b', members: 3, code: Buffer.from('export {};') });
   const fields = new URLSearchParams(fragment.split('?')[1]);
   expect(Object.fromEntries(fields)).toMatchObject({ own: '3', scenario: 'a&b' });
-  const server = await servePage(0, { opened: files });
+  const server = await servePage(0, { extraFiles: files });
   try {
     const address = server.url + fields.get('code');
     const { headers } = await fetch(address);
@@ -85,7 +85,7 @@ test('other origins cannot load the code of a scenario', async () => {
 
 test('serves a file only at its unguessable URL', async () => {
   const { fragment, files } = prepareFiles(import.meta.filename, null);
-  const server = await servePage(0, { opened: files });
+  const server = await servePage(0, { extraFiles: files });
   try {
     const [path = '', name] = (new URLSearchParams(fragment.split('?')[1]).get('view') ?? '').split('/');
     expect(name).toBe('page-server.test.ts');

@@ -72,7 +72,7 @@ export interface ServeOptions {
   /** The Live view's API. Without it, the page shows no real cluster. */
   readonly live?: LiveView | null;
   /** Additional files to serve, by URL path. */
-  readonly opened?: ReadonlyMap<string, Buffer>;
+  readonly extraFiles?: ReadonlyMap<string, Buffer>;
 }
 
 /**
@@ -81,11 +81,11 @@ export interface ServeOptions {
  */
 export async function servePage(
   port?: number,
-  { live = null, opened = new Map() }: ServeOptions = {},
+  { live = null, extraFiles = new Map() }: ServeOptions = {},
 ): Promise<PageServer> {
   const invitations = new Map<string, string>();
   const files = new Map(readPageFiles());
-  for (const [path, content] of opened)
+  for (const [path, content] of extraFiles)
     files.set(path, { type: CONTENT_TYPES[extname(path)] ?? 'application/octet-stream', content });
   const server = createServer((request, response) => {
     toOriginForm(request);

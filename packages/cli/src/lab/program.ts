@@ -36,7 +36,7 @@ export function addLab(program: Command, terminal: Terminal, setExit: (code: Exi
       const userScenario = await loadUserScenario(flags);
       const { fragment, files } = prepareFiles(file ?? null, userScenario);
       const locateCluster = await findCluster(flags, terminal);
-      const server = await servePage(port, { live: locateCluster && new LiveView(locateCluster), opened: files });
+      const server = await servePage(port, { live: locateCluster && new LiveView(locateCluster), extraFiles: files });
       terminal.data(server.address + fragment);
       const shouldOpen = open && hasScreen(process);
       if (shouldOpen) void openBrowser(server.invite(fragment));
@@ -61,12 +61,12 @@ export function addLab(program: Command, terminal: Terminal, setExit: (code: Exi
 /** Loads the simulator only if it is needed. */
 async function loadUserScenario(flags: ScenarioFlags): Promise<ServedScenario | null> {
   if (flags.scenario === undefined && flags.export === undefined) return null;
-  const [{ sourceOf }, { scenarioCode }, { interruptible }] = await Promise.all([
+  const [{ resolveScenarioSource }, { scenarioCode }, { interruptible }] = await Promise.all([
     import('../simulate/scenarios.ts'),
     import('./scenario-code.ts'),
     import('../simulate/interruption.ts'),
   ]);
-  const source = sourceOf(flags);
+  const source = resolveScenarioSource(flags);
   return source.type === 'file' ? interruptible((signal) => scenarioCode(source, signal)) : null;
 }
 

@@ -18,14 +18,14 @@ export interface ServedScenario {
 /** Throws a `CommandError` if the file has no scenario, or one that browsers cannot run. */
 export async function scenarioCode(source: ScenarioFile, signal: AbortSignal): Promise<ServedScenario> {
   // Loads the scenario as `polder hunt` does, so that errors are explained the same way.
-  const { empty, members, isInLab } = await withThreads(1, signal, ([thread]) =>
+  const { empty, members, canRewind } = await withThreads(1, signal, ([thread]) =>
     (thread as NonNullable<typeof thread>).run<'describe'>({ type: 'describe', source, hashOfSeed: null }),
   ).catch((error) => {
     if (error instanceof Interrupted)
       throw new CommandError(ExitCode.failure, 'Interrupted before the page was ready.');
     throw error;
   });
-  if (!isInLab) {
+  if (!canRewind) {
     const problem = `The lab cannot run ${source.path}, because its members use promises or are whole programs.`;
     const reason = 'The lab rewinds by copying the state of the members, and a pending promise cannot be copied.';
     const advice = 'writes a page for each violation, in which you can move through time';

@@ -52,7 +52,9 @@ async function startAndSupervise(file: string, args: readonly string[], options:
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     const reason = code === 'ENOENT' ? 'command not found' : code === 'EACCES' ? 'permission denied' : code;
-    options.terminal.progress(`${options.terminal.style('red', 'error:')} Cannot run "${visibleText(file)}": ${reason}.`);
+    options.terminal.progress(
+      `${options.terminal.style('red', 'error:')} Cannot run "${visibleText(file)}": ${reason}.`,
+    );
     return code === 'ENOENT' ? NOT_FOUND : NOT_EXECUTABLE;
   }
   const watchdog = HAS_GROUPS ? startWatchdog(child) : null;

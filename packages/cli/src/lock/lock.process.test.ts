@@ -6,8 +6,8 @@ import { connect, type Store } from '@polder/client';
 import { type Member, startMember } from '@polder/server';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { unusedAddress } from '../nobody.test-support.ts';
 import { startPolder, TestProcess } from '../processes.test-support.ts';
+import { unusedAddress } from '../unused-address.test-support.ts';
 
 const hasEtcdctl = spawnSync('etcdctl', ['version'], { env: { ...process.env, ETCDCTL_API: '3' } }).status === 0;
 /** With this TTL, a key that disappears during a test was released rather than expired. */
@@ -93,7 +93,7 @@ describe('lock with a command', () => {
     ['SIGTERM', 137, ['--grace-ms', '50', ...IGNORES_SIGNALS]],
   ] as const)('%s ends the command and its children with %i, and releases the lock', async (signal, code, words) => {
     const run = polder('lock', 'signal', ...LONG_TTL, ...words);
-    await run.printed('started');
+    await run.waitForOutput('started');
     expect(await run.stop(signal)).toBe(code);
     expect(await countKeys('signal')).toBe(0);
   });
@@ -101,9 +101,9 @@ describe('lock with a command', () => {
   test('holds the lock until the command has cleaned up, also after a second signal', async () => {
     const script = 'trap "echo cleaning; read line; exit 7" TERM; echo started; while :; do sleep 0.05; done';
     const run = polder('lock', 'clean', '--grace-ms', '600000', '--', 'sh', '-c', script);
-    await run.printed('started');
+    await run.waitForOutput('started');
     run.child.kill('SIGTERM');
-    await run.printed('cleaning');
+    await run.waitForOutput('cleaning');
     run.child.kill('SIGTERM');
     expect(await countKeys('clean')).toBe(1);
     run.child.stdin.end('\n');
@@ -112,7 +112,7 @@ describe('lock with a command', () => {
 
   test('the command does not survive SIGKILL of polder', async () => {
     const run = polder('lock', 'killed', ...IGNORES_SIGNALS);
-    await run.printed('started');
+    await run.waitForOutput('started');
     // The command may print before polder has started its watchdog. polder reads its signals only after that.
     run.child.kill('SIGTSTP');
     await expect.poll(() => readProcessState(run.child.pid)).toBe('T');
@@ -121,7 +121,7 @@ describe('lock with a command', () => {
 
   test('Ctrl-Z suspends the command, which does not resume once the lock has expired', async () => {
     const run = polder('lock', 'suspend', '--ttl', '2', '--', 'sh', '-c', 'echo $$; read line; echo resumed');
-    await run.printed('\n');
+    await run.waitForOutput('\n');
     run.child.kill('SIGTSTP');
     await expect.poll(() => readProcessState(Number(run.out))).toBe('T');
     run.child.stdin.end('\n');
@@ -132,7 +132,7 @@ describe('lock with a command', () => {
 
   test('stops the command and fails when the key is deleted', async () => {
     const run = polder('lock', 'lost', ...IGNORES_SIGNALS);
-    await run.printed('started');
+    await run.waitForOutput('started');
     await store.delete({ prefix: 'lost/' });
     expect(await run.closed).toBe(1);
     expect(run.err).toContain('Lost the lock "lost"');
@@ -163,7 +163,7 @@ describe.each([
     await waitForKeys(name, 2);
     expect(run.out).toBe('');
     await held.release();
-    await run.printed('\n');
+    await run.waitForOutput('\n');
     expect(JSON.parse(run.out).kvs).toMatchObject([{ key: expect.stringContaining(`${name}/`), value }]);
     await expect(store.lock(name, { timeout: 0 })).rejects.toMatchObject({ code: 'Timeout' });
     expect(await run.stop('SIGINT')).toBe(0);
@@ -185,7 +185,7 @@ describe.each([
 
   test('fails when its key is deleted', async () => {
     const run = polder(command, `${command}-lost`, ...rest);
-    await run.printed('\n');
+    await run.waitForOutput('\n');
     await store.delete({ prefix: `${command}-lost/` });
     expect(await run.closed).toBe(1);
     expect(run.err).toContain('error: Lost the');
@@ -207,17 +207,17 @@ describe.each([
     const name = `${command}-etcdctl`;
     const output = new RegExp(`^${name}/[0-9a-f]+\\n${value}\\n$`);
     const first = etcdctl(command, name, ...rest);
-    await first.printed(output);
+    await first.waitForOutput(output);
     const second = polder(command, name, ...rest);
     await waitForKeys(name, 2);
     const third = etcdctl(command, name, ...rest);
     await waitForKeys(name, 3);
     expect(second.out).toBe('');
     await first.stop('SIGINT');
-    await second.printed(output);
+    await second.waitForOutput(output);
     expect(third.out).toBe('');
     await second.stop('SIGINT');
-    await third.printed(output);
+    await third.waitForOutput(output);
   });
 });
 
@@ -231,9 +231,9 @@ test('lock --timeout-ms 0 tries once', async () => {
 
 test('elect --listen prints each leader and each new proposal, as etcdctl does', async () => {
   const listeners = [polder('elect', '-l', 'listen'), ...(hasEtcdctl ? [etcdctl('elect', '-l', 'listen')] : [])];
-  const allPrinted = (text: string) => Promise.all(listeners.map((listener) => listener.printed(text)));
+  const allPrinted = (text: string) => Promise.all(listeners.map((listener) => listener.waitForOutput(text)));
   const first = polder('elect', 'listen', 'one');
-  await Promise.all([first.printed('one\n'), allPrinted('one\n')]);
+  await Promise.all([first.waitForOutput('one\n'), allPrinted('one\n')]);
   await using lease = await store.lease({ ttl: '60s' });
   await store.put('listen/abc', 'two', { lease });
   await first.stop('SIGINT');
@@ -249,7 +249,7 @@ test('elect --listen prints each leader and each new proposal, as etcdctl does',
 test('stops the command when the cluster stays down', async () => {
   const doomed = await startSingle();
   const run = startPolder(['lock', 'outage', '--ttl', '2', '--endpoints', doomed.clientUrl ?? '', ...WITH_CHILD]);
-  await run.printed('started');
+  await run.waitForOutput('started');
   await doomed.close();
   expect(await run.closed).toBe(1);
   expect(run.err).toContain('no member renewed it in time');
@@ -267,7 +267,7 @@ test('holder and waiter keep their order when the leader of the cluster is kille
     return run.out;
   };
   const holder = startPolder(['lock', 'failover', ...dataFlags, '--', 'sh', '-c', 'echo started; read line']);
-  await holder.printed('started');
+  await holder.waitForOutput('started');
   const waiter = startPolder(['lock', 'failover', ...dataFlags, 'echo', 'next']);
   const count = () => output('get', 'failover/', '--prefix', '--count-only');
   await expect.poll(count).toBe('2\n');

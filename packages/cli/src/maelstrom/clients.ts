@@ -51,7 +51,7 @@ export class Workers {
 
   /** Starts the next operation on a free worker. Returns false if all are busy. */
   startNext(): boolean {
-    const [worker] = this.#free.splice(this.#options.stream.below(this.#free.length), 1);
+    const [worker] = this.#free.splice(this.#options.stream.nextInt(this.#free.length), 1);
     if (worker === undefined) return false;
     const done = this.#perform(worker, this.#options.workload.next(worker.index), false).then(() => {
       this.#inFlight.delete(done);
@@ -63,7 +63,7 @@ export class Workers {
   }
 
   /** Waits for a free worker. */
-  async free(): Promise<void> {
+  async waitForFreeWorker(): Promise<void> {
     while (this.#free.length === 0) {
       await new Promise<void>((wake) => {
         this.#wakeOnFree = wake;
@@ -71,7 +71,7 @@ export class Workers {
     }
   }
 
-  async idle(): Promise<void> {
+  async waitUntilIdle(): Promise<void> {
     await Promise.all(this.#inFlight);
   }
 

@@ -7,7 +7,7 @@ import { makeDirectory } from '../files/make-directory.ts';
 import type { Terminal } from '../terminal.ts';
 import { LATENCY_DISTRIBUTIONS, type LatencyDistribution } from './network.ts';
 import { resolveProgram } from './node-process.ts';
-import { buildReport, reportText } from './report.ts';
+import { buildReport, formatReport } from './report.ts';
 import { type RunHooks, type RunOptions, TestRun } from './test-run.ts';
 import { WORKLOAD_NAMES, type WorkloadName } from './workloads/registry.ts';
 import { TOPOLOGIES, type TopologyName } from './workloads/sets.ts';
@@ -129,7 +129,7 @@ async function maelstrom(args: readonly string[], flags: Flags, terminal: Termin
       terminal.progress(`Lines on stderr: ${counts}. --log-stderr prints them, --log-dir saves them.`);
     }
     // Print the verdict first, so that a full disk cannot hide it.
-    terminal.data(flags.json ? JSON.stringify(report) : reportText(report));
+    terminal.data(flags.json ? JSON.stringify(report) : formatReport(report));
     await logs?.close({ ...report, faults: outcome.faults, stderrLines });
     return { valid: ExitCode.ok, invalid: ExitCode.failure, unknown: ExitCode.unknown }[report.result];
   } finally {

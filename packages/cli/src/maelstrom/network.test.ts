@@ -9,7 +9,12 @@ const ids = (count: number): string[] => Array.from({ length: count }, (_, index
 const message = (src: string, dest: string): Message => ({ src, dest, body: { type: 'hello' } });
 
 /** Creates a network whose time the test controls. */
-function createNetwork(latencyMs: number): { network: Network; journal: Journal; arrived: string[]; deliverDelayed: () => void } {
+function createNetwork(latencyMs: number): {
+  network: Network;
+  journal: Journal;
+  arrived: string[];
+  deliverDelayed: () => void;
+} {
   const journal = new Journal();
   const pending: (() => void)[] = [];
   const arrived: string[] = [];

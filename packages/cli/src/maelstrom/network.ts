@@ -1,5 +1,5 @@
 /** The network between nodes, clients and services: its latency, its partitions, and the count of its messages. */
-import { linksBetween, type LinkList, Links } from '../chaos/links.ts';
+import { type LinkList, Links, linksBetween } from '../chaos/links.ts';
 import type { Step } from '../chaos/script.ts';
 import type { SeededStream } from '../chaos/seeded-stream.ts';
 import { isClient, type Message } from './protocol.ts';
@@ -55,7 +55,7 @@ export class Network {
   #deliver(message: Message, sender: string): void {
     if (this.#isClosed) return;
     if (this.links.isCut(sender, message.dest)) {
-      this.#options.journal.lost(message);
+      this.#options.journal.recordLost(message);
       return;
     }
     // The client may have timed out and left. Its late response is dropped.
@@ -105,7 +105,7 @@ export class Journal {
     this.#record('receive', message);
   }
 
-  lost(message: Message): void {
+  recordLost(message: Message): void {
     this.#lost++;
     this.#record('lose', message);
   }
@@ -141,9 +141,9 @@ export function sampleLatencyMs({ distribution, meanMs }: Latency, stream: Seede
     case 'constant':
       return meanMs;
     case 'uniform':
-      return 2 * meanMs * stream.unit();
+      return 2 * meanMs * stream.nextFloat();
     case 'exponential':
-      return -meanMs * Math.log(1 - stream.unit());
+      return -meanMs * Math.log(1 - stream.nextFloat());
   }
 }
 
@@ -168,8 +168,8 @@ export function ringPartition(ring: readonly string[]): Partition {
 
 /** Chooses one isolated node, two halves, or a majorities ring. Needs at least two nodes. */
 export function randomPartition(nodes: readonly string[], stream: SeededStream): Partition {
-  const order = stream.shuffled(nodes);
-  const kind = stream.below(nodes.length >= 4 ? 3 : 2);
+  const order = stream.shuffle(nodes);
+  const kind = stream.nextInt(nodes.length >= 4 ? 3 : 2);
   if (kind === 2) return ringPartition(order);
   const size = kind === 0 ? 1 : Math.floor(order.length / 2);
   const [smaller, larger] = [order.slice(0, size), order.slice(size)];
@@ -186,9 +186,9 @@ export function* nemesis(
   stream: SeededStream,
 ): Iterable<Step<Partition | null>> {
   for (;;) {
-    const afterMs = 2 * intervalMs * stream.unit();
+    const afterMs = 2 * intervalMs * stream.nextFloat();
     const partition = randomPartition(nodes, stream);
     yield { description: `partition: ${partition.description}`, afterMs, do: () => [partition] };
-    yield { description: 'healed', afterMs: 2 * intervalMs * stream.unit(), do: () => [null] };
+    yield { description: 'healed', afterMs: 2 * intervalMs * stream.nextFloat(), do: () => [null] };
   }
 }

@@ -91,11 +91,11 @@ export class NodeProcess {
 
   /** Kills the node with SIGKILL, as Maelstrom does. */
   async end(): Promise<void> {
-    this.endNow();
+    this.kill();
     await this.#ended;
   }
 
-  endNow(): void {
+  kill(): void {
     this.#isStopped = true;
     const { pid } = this.#child;
     if (pid === undefined || this.#child.exitCode !== null || this.#child.signalCode !== null) return;

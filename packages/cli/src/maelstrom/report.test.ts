@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { history } from './history.test-support.ts';
-import { buildReport, reportText } from './report.ts';
+import { buildReport, formatReport } from './report.ts';
 import type { RunOptions, RunOutcome } from './test-run.ts';
 import { computePercentiles } from './workloads/workload.ts';
 
@@ -68,8 +68,8 @@ test('an interrupted run, or one without successful operations, is undecided', (
 test('messages per operation ignore the final reads', () => {
   const report = buildReport(options, outcome({}));
   expect(report.messages.serversPerOperation).toBe(2.5);
-  expect(reportText(report)).toContain('messages: 5 between servers (2.5 per operation), 2 with clients');
-  expect(reportText(report).split('\n').at(-1)).toBe('result: valid');
+  expect(formatReport(report)).toContain('messages: 5 between servers (2.5 per operation), 2 with clients');
+  expect(formatReport(report).split('\n').at(-1)).toBe('result: valid');
 });
 
 test('percentiles use the nearest rank', () => {

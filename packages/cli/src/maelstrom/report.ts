@@ -2,7 +2,7 @@
 import { formatTable } from '../terminal.ts';
 import { errorName } from './protocol.ts';
 import type { RunOptions, RunOutcome } from './test-run.ts';
-import { type Operation, type Percentiles, computePercentiles } from './workloads/workload.ts';
+import { computePercentiles, type Operation, type Percentiles } from './workloads/workload.ts';
 
 export interface OperationStatistics {
   readonly ok: number;
@@ -92,11 +92,14 @@ function findSilentNodes(history: readonly Operation[]): string[] {
 /** Ignores final reads, because they are repeated until they are correct. */
 function computeAvailability(history: readonly Operation[]): number | null {
   const mainOperations = history.filter(({ final }) => !final);
-  return mainOperations.length === 0 ? null : mainOperations.filter(({ outcome }) => outcome === 'ok').length / mainOperations.length;
+  return mainOperations.length === 0
+    ? null
+    : mainOperations.filter(({ outcome }) => outcome === 'ok').length / mainOperations.length;
 }
 
 function computeStatistics(operations: readonly Operation[]): OperationStatistics {
-  const count = (outcome: Operation['outcome']): number => operations.filter((operation) => operation.outcome === outcome).length;
+  const count = (outcome: Operation['outcome']): number =>
+    operations.filter((operation) => operation.outcome === outcome).length;
   const successful = operations.filter(({ outcome }) => outcome === 'ok');
   const latencyMs = computePercentiles(successful.map(({ invokedMs, completedMs }) => completedMs - invokedMs));
   return { ok: count('ok'), fail: count('fail'), info: count('info'), latencyMs };
@@ -112,7 +115,7 @@ function countErrors(history: readonly Operation[]): Record<string, number> {
   return counts;
 }
 
-export function reportText(report: Report): string {
+export function formatReport(report: Report): string {
   const { messages } = report;
   const rows = Object.entries(report.operations).map(([name, { ok, fail, info, latencyMs }]) => [
     name,

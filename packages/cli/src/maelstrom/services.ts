@@ -115,7 +115,7 @@ export class SequentialKeyValue implements Service {
     const key = canonicalKey(request);
     if (key === null) return NO_KEY;
     const oldestVersion = Math.max(this.#lastSeenVersions.get(client) ?? 0, this.#latestVersion - PAST_VERSIONS);
-    const version = oldestVersion + this.#stream.below(this.#latestVersion - oldestVersion + 1);
+    const version = oldestVersion + this.#stream.nextInt(this.#latestVersion - oldestVersion + 1);
     const pastCell = this.#readAt(key, version);
     const pastResult = applyToKey(pastCell, request);
     if (isUnchanged(pastCell, pastResult.cell)) {

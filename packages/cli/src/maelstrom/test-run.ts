@@ -122,7 +122,7 @@ export class TestRun {
 
   async run(): Promise<RunOutcome> {
     const killNodes = (): void => {
-      for (const node of this.#nodes.values()) node.endNow();
+      for (const node of this.#nodes.values()) node.kill();
     };
     // Kills the nodes even if this process crashes.
     process.once('exit', killNodes);
@@ -158,7 +158,7 @@ export class TestRun {
     // Fails all pending requests when the run is stopped, so that the code below does not wait for them.
     void stopped.then(() => workers.close());
     await this.#runMainPhase(workers);
-    await workers.idle();
+    await workers.waitUntilIdle();
     this.#mainOperations = this.#recorder.history.length;
     if (this.#workload.final !== undefined) await this.#runFinalPhase(workers, this.#workload.final);
     workers.close();
@@ -200,10 +200,10 @@ export class TestRun {
     let dueMs = this.#nowMs();
     while (!signal.aborted) {
       // As in Maelstrom, the delay between operations is uniform between 0 and twice the mean.
-      dueMs += (2_000 * pacingStream.unit()) / ratePerSecond;
+      dueMs += (2_000 * pacingStream.nextFloat()) / ratePerSecond;
       if (dueMs >= endMs) break;
       await this.#sleepUntil(dueMs);
-      await workers.free();
+      await workers.waitForFreeWorker();
       if (signal.aborted || this.#nowMs() >= endMs) break;
       workers.startNext();
     }

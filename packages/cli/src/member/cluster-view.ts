@@ -24,7 +24,9 @@ export interface ClusterView {
 export async function viewCluster(located: LocatedCluster): Promise<ClusterView> {
   const statuses = await Promise.all(located.members.map(({ url }) => fetchStatus(url, STATUS_TIMEOUT_MS, true)));
   const memberStatuses = statuses.filter((status) => status !== null && isMember(status)) as MemberStatus[];
-  const bestStatus = memberStatuses.toSorted((a, b) => leaderRank(b) - leaderRank(a) || b.configuration.index - a.configuration.index)[0];
+  const bestStatus = memberStatuses.toSorted(
+    (a, b) => leaderRank(b) - leaderRank(a) || b.configuration.index - a.configuration.index,
+  )[0];
   if (bestStatus === undefined) throw await unreachableError(located);
   const { members, configuration, leader, commit } = bestStatus;
   if (members[0]?.clientUrl === undefined) {

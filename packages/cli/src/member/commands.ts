@@ -182,7 +182,8 @@ async function waitForExit({ local }: LocatedCluster, name: string, terminal: Te
   const findEntry = () => readClusterFile(directory)?.members.find((member) => member.name === name);
   const isRunning = findEntry()?.pid != null;
   if (isRunning) {
-    const describeTimeout = (): string => `${name} was removed, but its process still runs. Check its log in ${directory}.`;
+    const describeTimeout = (): string =>
+      `${name} was removed, but its process still runs. Check its log in ${directory}.`;
     await waitUntil(STOP_TIMEOUT_MS, async () => findEntry()?.pid == null, describeTimeout).catch((error: unknown) => {
       terminal.progress(error instanceof Error ? error.message : String(error));
     });

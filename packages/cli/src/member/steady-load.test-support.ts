@@ -26,7 +26,7 @@ export class SteadyLoad {
   }
 
   /** Acknowledged writes of keys that are written only once. */
-  get acknowledged(): ReadonlyMap<string, string> {
+  get acknowledgedWrites(): ReadonlyMap<string, string> {
     return this.#acknowledgedWrites;
   }
 
@@ -40,7 +40,7 @@ export class SteadyLoad {
   }
 
   /** Stops the clients, then reads all acknowledged keys from a remaining member. */
-  async end(): Promise<void> {
+  async stopAndReadBack(): Promise<void> {
     await this.stop();
     const member = clientFor([this.#memberUrl(0)]);
     const client = new RecordedClient(this.recorder);
@@ -54,7 +54,9 @@ export class SteadyLoad {
     let index = clientIndex;
     let member = clientFor([this.#memberUrl(index)]);
     while (this.#isRunning) {
-      const outcome = await (clientIndex === 0 ? this.#writeOnce(client, member) : this.#accessRegister(client, member));
+      const outcome = await (clientIndex === 0
+        ? this.#writeOnce(client, member)
+        : this.#accessRegister(client, member));
       await sleep(THINK_MS);
       if (outcome.type === 'ok' || (outcome.type === 'fail' && outcome.failure === null)) continue;
       member.close();

@@ -44,7 +44,7 @@ export class Fields {
     this.#values = new Map(Object.entries(value));
   }
 
-  at(name: string): string {
+  pathOf(name: string): string {
     return this.#join(this.path, name);
   }
 
@@ -57,24 +57,24 @@ export class Fields {
   }
 
   number(name: string, bounds: Bounds, defaultValue: number): number {
-    return this.has(name) ? parseNumber(this.get(name), this.at(name), bounds) : defaultValue;
+    return this.has(name) ? parseNumber(this.get(name), this.pathOf(name), bounds) : defaultValue;
   }
 
   integer(name: string, bounds: Bounds, defaultValue: number): number {
     const value = this.number(name, bounds, defaultValue);
     if (Number.isInteger(value)) return value;
-    throw planError(this.at(name), `must be an integer, not ${value}`);
+    throw planError(this.pathOf(name), `must be an integer, not ${value}`);
   }
 
   text(name: string): string {
     const value = this.get(name);
     if (typeof value === 'string' && value.length > 0 && value.length <= 100 && !UNPRINTABLE.test(value)) return value;
-    throw planError(this.at(name), `must be a string of 1 to 100 printable characters, not ${formatValue(value)}`);
+    throw planError(this.pathOf(name), `must be a string of 1 to 100 printable characters, not ${formatValue(value)}`);
   }
 
   /** Returns an empty object if the field is absent, so that all of its fields have their defaults. */
   object(name: string, knownNames: readonly string[]): Fields {
-    return new Fields(this.has(name) ? this.get(name) : {}, this.at(name), knownNames);
+    return new Fields(this.has(name) ? this.get(name) : {}, this.pathOf(name), knownNames);
   }
 
   #join(path: string, name: string): string {

@@ -104,7 +104,8 @@ function nearestMember(spec: PlanSpec, memberRegions: readonly number[], region:
   if (local >= 0) return local;
   const minLatencyTo = (memberRegion: number): number => minLatencyUs(spec.between[region]?.[memberRegion]);
   return memberRegions.reduce(
-    (best, memberRegion, member) => (minLatencyTo(memberRegion) < minLatencyTo(memberRegions[best] ?? 0) ? member : best),
+    (best, memberRegion, member) =>
+      minLatencyTo(memberRegion) < minLatencyTo(memberRegions[best] ?? 0) ? member : best,
     0,
   );
 }

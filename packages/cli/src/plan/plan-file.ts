@@ -130,7 +130,7 @@ function parseLatencies(fields: Fields, regions: readonly PlanRegion[]): Latency
   for (const [i, value] of links.entries()) {
     const link = new Fields(value, `links[${i}]`, ['from', 'to', 'oneWay', 'bothWays']);
     const [from, to] = [parseRegionIndex(link, 'from', regions), parseRegionIndex(link, 'to', regions)];
-    const latency = parseLatency(link.get('oneWay'), link.at('oneWay'));
+    const latency = parseLatency(link.get('oneWay'), link.pathOf('oneWay'));
     (between[from] as Latency[])[to] = latency;
     if (link.get('bothWays') !== false) (between[to] as Latency[])[from] = latency;
   }
@@ -170,7 +170,7 @@ function parseRegionIndex(link: Fields, field: string, regions: readonly PlanReg
   const index = regions.findIndex((region) => region.name === name);
   if (index >= 0) return index;
   throw planError(
-    link.at(field),
+    link.pathOf(field),
     `must be one of the regions ${regions.map((region) => region.name).join(', ')}, not ${name}`,
   );
 }

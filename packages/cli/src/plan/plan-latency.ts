@@ -15,7 +15,7 @@ export function parseLatency(value: unknown, path: string): Latency {
   if (kind === undefined || presentKinds.length > 1) {
     throw planError(path, `must be a number of milliseconds, or an object with one of ${KINDS.join(', ')}`);
   }
-  return parseDistribution(kind, fields.get(kind), fields.at(kind));
+  return parseDistribution(kind, fields.get(kind), fields.pathOf(kind));
 }
 
 function parseDistribution(kind: (typeof KINDS)[number], value: unknown, path: string): Latency {
@@ -27,17 +27,17 @@ function parseDistribution(kind: (typeof KINDS)[number], value: unknown, path: s
     }
     case 'exponentialMs': {
       const fields = new Fields(withMinAlias(value, path), path, ['min', 'mean']);
-      const minUs = fields.has('min') ? parseMsAsUs(fields.get('min'), fields.at('min')) : 0;
-      const meanUs = parseMsAsUs(fields.get('mean'), fields.at('mean')) - minUs;
-      if (meanUs < 0) throw planError(fields.at('mean'), 'must not be below "min"');
+      const minUs = fields.has('min') ? parseMsAsUs(fields.get('min'), fields.pathOf('min')) : 0;
+      const meanUs = parseMsAsUs(fields.get('mean'), fields.pathOf('mean')) - minUs;
+      if (meanUs < 0) throw planError(fields.pathOf('mean'), 'must not be below "min"');
       return { type: 'exponential', minUs, meanUs };
     }
     case 'paretoMs': {
       const fields = new Fields(withMinAlias(value, path), path, ['min', 'alpha']);
-      const alpha = parseNumber(fields.get('alpha'), fields.at('alpha'), { min: 0.5, max: 1_000 });
+      const alpha = parseNumber(fields.get('alpha'), fields.pathOf('alpha'), { min: 0.5, max: 1_000 });
       return {
         type: 'pareto',
-        minUs: parseMsAsUs(fields.get('min'), fields.at('min')),
+        minUs: parseMsAsUs(fields.get('min'), fields.pathOf('min')),
         alphaThousandths: Math.round(alpha * 1_000),
       };
     }
@@ -64,10 +64,10 @@ function withMinAlias(value: unknown, path: string): unknown {
 function parseMixture(value: unknown, path: string): Latency {
   const parts = parseList(value, path, { min: 1, max: 10 }).map((part, i): MixturePart => {
     const fields = new Fields(part, `${path}[${i}]`, ['share', 'oneWay']);
-    const share = parseNumber(fields.get('share'), fields.at('share'), { min: 0, max: 1 });
+    const share = parseNumber(fields.get('share'), fields.pathOf('share'), { min: 0, max: 1 });
     return {
       perMillion: Math.round(share * 1_000_000),
-      latency: parseLatency(fields.get('oneWay'), fields.at('oneWay')),
+      latency: parseLatency(fields.get('oneWay'), fields.pathOf('oneWay')),
     };
   });
   const sum = parts.reduce((total, { perMillion }) => total + perMillion, 0);

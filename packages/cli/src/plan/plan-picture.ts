@@ -22,7 +22,7 @@ interface PixelPoint {
 interface Panel {
   readonly title: string;
   readonly points: readonly Point[];
-  readonly marks: readonly { readonly height: number; readonly text: string }[];
+  readonly ticks: readonly { readonly height: number; readonly text: string }[];
 }
 
 const WIDTH_PX = 920;
@@ -70,8 +70,8 @@ function buildReadsPanel({ requests }: PlanReport): Panel {
       ? []
       : [{ level, region, p50Us: latency.p50Us, p99Us: latency.p99Us, height: staleFraction(withinVersions) / top }],
   );
-  const marks = [0, 0.25, 0.5, 0.75, 1].map((height) => ({ height, text: `${round(height * top * 100)} %` }));
-  return { title: 'Reads: how many did not return the newest version', points, marks };
+  const ticks = [0, 0.25, 0.5, 0.75, 1].map((height) => ({ height, text: `${round(height * top * 100)} %` }));
+  return { title: 'Reads: how many did not return the newest version', points, ticks };
 }
 
 function buildWritesPanel({ requests, visibility, probedUs }: PlanReport): Panel {
@@ -87,21 +87,21 @@ function buildWritesPanel({ requests, visibility, probedUs }: PlanReport): Panel
     if (height === null || latency === null) return [];
     return [{ level, region, p50Us: latency.p50Us, p99Us: latency.p99Us, height }];
   });
-  const marks = [0, 1_000, 10_000, 100_000, 1_000_000, 10_000_000].map((us) => ({
+  const ticks = [0, 1_000, 10_000, 100_000, 1_000_000, 10_000_000].map((us) => ({
     height: probedUs.indexOf(us) / steps,
     text: us === 0 ? 'at once' : formatTime(us),
   }));
-  return { title: 'Writes: when 99 % of reads of that level see them', points, marks };
+  return { title: 'Writes: when 99 % of reads of that level see them', points, ticks };
 }
 
-function drawPanel({ title, points, marks }: Panel, leftPx: number, fromUs: number, toUs: number): string {
+function drawPanel({ title, points, ticks }: Panel, leftPx: number, fromUs: number, toUs: number): string {
   const yPx = (height: number): number => round(PLOT.bottomPx - height * (PLOT.bottomPx - PLOT.topPx));
   const xPx = (us: number): number => {
     const fraction = Math.log(Math.max(us, fromUs) / fromUs) / Math.log(toUs / fromUs);
     return round(leftPx + Math.min(1, fraction) * PLOT.widthPx);
   };
   const parts = [`<text class="t" x="${leftPx - 50}" y="${PLOT.topPx - 14}">${title}</text>`];
-  for (const { height, text } of marks) {
+  for (const { height, text } of ticks) {
     const y = yPx(height);
     parts.push(`<path class="${height === 0 ? 'a' : 'g'}" d="M${leftPx} ${y}h${PLOT.widthPx}"/>`);
     parts.push(`<text class="e s" x="${leftPx - 8}" y="${y + 4}">${text}</text>`);
@@ -121,7 +121,9 @@ function drawPanel({ title, points, marks }: Panel, leftPx: number, fromUs: numb
   for (const [i, dot] of dots.entries()) {
     const coveringDots = dots.slice(i + 1).filter((second) => overlaps(second, dot)).length;
     const [colour, title] = [COLOURS[dot.level], `<title>${dot.level}: median ${formatTime(dot.p50Us)}</title>`];
-    parts.push(`<path d="M${dot.x} ${dot.y}H${xPx(dot.p99Us)}" stroke="${colour}" stroke-width="${2.5 + 3 * coveringDots}"/>`);
+    parts.push(
+      `<path d="M${dot.x} ${dot.y}H${xPx(dot.p99Us)}" stroke="${colour}" stroke-width="${2.5 + 3 * coveringDots}"/>`,
+    );
     parts.push(`<circle cx="${dot.x}" cy="${dot.y}" r="${5.5 + 3 * coveringDots}" fill="${colour}">${title}</circle>`);
   }
   return parts.join('\n');

@@ -112,7 +112,14 @@ function formatStrongLatency({ requests }: PlanReport, comparison: PbsComparison
       const latency = matching?.latency;
       const simulated =
         latency == null ? ['–', '–'] : [formatMilliseconds(latency.p50Us), formatMilliseconds(latency.p99Us)];
-      return [kind, region, simulated[0] ?? '', formatMilliseconds(p50Us), simulated[1] ?? '', formatMilliseconds(p99Us)];
+      return [
+        kind,
+        region,
+        simulated[0] ?? '',
+        formatMilliseconds(p50Us),
+        simulated[1] ?? '',
+        formatMilliseconds(p99Us),
+      ];
     }),
   );
   return formatTable(['KIND', 'REGION', 'P50', 'PBS', 'P99', 'PBS'], rows);

@@ -58,7 +58,10 @@ test('rejects changes with --read-only', async () => {
 
 test('prints the counts of all queues, or of the named ones, with --metrics', async () => {
   const allQueues = startQueuesCommand('--prefix', 'shop/', '--metrics');
-  expect([await allQueues.printed, await allQueues.exitCode]).toEqual([expect.stringContaining('waiting_jobs{queue="mail"} 1'), 0]);
+  expect([await allQueues.printed, await allQueues.exitCode]).toEqual([
+    expect.stringContaining('waiting_jobs{queue="mail"} 1'),
+    0,
+  ]);
   const namedOutput = await startQueuesCommand('--prefix', 'shop/', '--metrics', 'video').printed;
   expect([namedOutput.includes('"video"} 0'), namedOutput.includes('mail')]).toEqual([true, false]);
 });

@@ -18,7 +18,7 @@ const MIB = 1024 * 1024;
 /** What the page says about a setting, in addition to its help text. */
 interface Note {
   /** Whether all members need the same value. Default: they do not. */
-  readonly same?: string;
+  readonly mustMatch?: string;
   /** Replaces the default of the help text. */
   readonly default?: string;
   /** Replaces the help text. */
@@ -32,35 +32,35 @@ const SECTIONS: Readonly<Record<string, Readonly<Record<string, Note>>>> = {
     dataDirectory: { default: 'required', meaning: '[Data directory](OPERATIONS.md#data-directory)' },
     members: {
       default: 'required',
-      same: 'at the first start',
+      mustMatch: 'at the first start',
       meaning: 'All members with their addresses',
     },
-    cluster: { same: 'must', meaning: 'Name of the cluster' },
+    cluster: { mustMatch: 'must', meaning: 'Name of the cluster' },
     join: { meaning: 'Wait to be [added to a running cluster](MEMBERSHIP.md)' },
     autoReplace: {
-      same: 'should',
+      mustMatch: 'should',
       meaning:
         '[Rejoin as a new member](MEMBERSHIP.md#a-damaged-log-or-a-lost-directory) whenever the log is damaged or the directory is lost',
     },
     replace: { meaning: 'Rejoin as a new member once, after data loss. Never bootstraps a cluster' },
-    consensus: { same: 'must', meaning: '`raft`, `paxos` or [`pbft`](PBFT.md). It cannot change later' },
+    consensus: { mustMatch: 'must', meaning: '`raft`, `paxos` or [`pbft`](PBFT.md). It cannot change later' },
     signingKeyFile: {},
-    publicKeysFile: { same: 'must' },
-    timing: { same: 'should', default: '[see below](#timing)', meaning: 'Time-outs of elections and requests' },
+    publicKeysFile: { mustMatch: 'must' },
+    timing: { mustMatch: 'should', default: '[see below](#timing)', meaning: 'Timeouts of elections and requests' },
     leaseReads: {
-      same: 'must',
+      mustMatch: 'must',
       default: 'off',
       meaning:
-        'The leader answers reads without asking a majority. This relies on clocks, and a crashed leader is replaced only after an election time-out',
+        'The leader answers reads without asking a majority. This relies on clocks, and a crashed leader is replaced only after an election timeout',
     },
-    registers: { same: 'must', meaning: '`buckets` and `initial` of the [registers](REGISTERS.md)' },
+    registers: { mustMatch: 'must', meaning: '`buckets` and `initial` of the [registers](REGISTERS.md)' },
   },
   Data: {
     storage: { meaning: '`lmdb` keeps the data on disk. `memory` keeps it in memory, with log and snapshots on disk' },
     quotaBytes: { default: '2 GiB; 32 MiB with PBFT' },
-    autoCompactionRetention: { same: 'should' },
+    autoCompactionRetention: { mustMatch: 'should' },
     autoCompactionMode: {
-      same: 'should',
+      mustMatch: 'should',
       meaning: '`periodic`: the retention is a duration. `revision`: it is a number',
     },
   },
@@ -87,7 +87,7 @@ const SECTIONS: Readonly<Record<string, Readonly<Record<string, Note>>>> = {
     maxConcurrentStreams: {},
     maxWatches: {},
     watchProgressNotifyInterval: {},
-    authToken: { same: 'must', meaning: 'Login tokens: `simple`, or [`jwt,…`](SECURITY.md#signed-tokens)' },
+    authToken: { mustMatch: 'must', meaning: 'Login tokens: `simple`, or [`jwt,…`](SECURITY.md#signed-tokens)' },
     authTokenTtl: { meaning: 'Seconds without use after which simple tokens expire' },
   },
   TLS: {
@@ -97,7 +97,7 @@ const SECTIONS: Readonly<Record<string, Readonly<Record<string, Note>>>> = {
     clientCertAuth: {},
     clientCrlFile: {},
     clientCertAllowedHostname: {},
-    peerCertFile: { same: 'all or none have one' },
+    peerCertFile: { mustMatch: 'all or none have one' },
     peerKeyFile: {},
     peerTrustedCaFile: {},
     peerClientCertAuth: { meaning: 'No effect: members always require certificates from each other' },
@@ -137,7 +137,9 @@ const fields = Object.values(SECTIONS).flatMap((section) => Object.keys(section)
 
 /** Returns etcd's equivalent flags, from the notes of docs/ETCD.md. */
 function etcdEquivalent(field: string, flag = field): string {
-  const differingFlags = FLAGS.filter(([, verdict, note]) => verdict === 'different' && note?.match(`^Use \\[?\`${flag}\``));
+  const differingFlags = FLAGS.filter(
+    ([, verdict, note]) => verdict === 'different' && note?.match(`^Use \\[?\`${flag}\``),
+  );
   if (differingFlags.length > 0)
     return differingFlags.flatMap(([names]) => names.split(' ').map((name) => `\`--${name}\``)).join('<br>');
   const isShared = FLAGS.some(
@@ -155,7 +157,7 @@ function buildRow(field: string, note: Note): string[] {
     forms.map((form) => `\`${form}\``).join('<br>'),
     (note.meaning ?? help.replace(/^./, (letter) => letter.toUpperCase())) + choices,
     note.default ?? documentedDefault(option) ?? (option?.required === false ? 'off' : 'none'),
-    note.same ?? 'no',
+    note.mustMatch ?? 'no',
     etcdEquivalent(field, option?.long),
   ];
 }
@@ -183,9 +185,9 @@ test('the defaults in the help texts match the members’ defaults', () => {
     maxTxnOps: `${MAX_TXN_OPS}`,
     maxRequestBytes: `${MAX_REQUEST_BYTES / MIB} MiB`,
   };
-  expect(Object.fromEntries(Object.keys(actualDefaults).map((field) => [field, documentedDefault(findOption(field))]))).toEqual(
-    actualDefaults,
-  );
+  expect(
+    Object.fromEntries(Object.keys(actualDefaults).map((field) => [field, documentedDefault(findOption(field))])),
+  ).toEqual(actualDefaults);
 });
 
 test('docs/CONFIGURATION.md is up to date (if not, run: npm run commands)', async () => {
@@ -228,7 +230,7 @@ Every write takes at least one round trip between the leader and a majority. Try
 kept their leader, and replaced a silent one in 2 s (three members, each with \`polder slow MEMBER --one-way --delay-ms 150\`).
 
 If leaders change although no member fails, set \`heartbeatUs\` to the longest round trip and \`electionTimeoutUs\` to ten times that. Keep
-\`proposalTimeoutUs\` above twice the election time-out, which is how long an election can take. For 300 ms, give all members this file:
+\`proposalTimeoutUs\` above twice the election timeout, which is how long an election can take. For 300 ms, give all members this file:
 
 \`\`\`json
 { "timing": { "heartbeatUs": 300000, "electionTimeoutUs": 3000000, "proposalTimeoutUs": 15000000 } }

@@ -33,9 +33,12 @@ export function checkMembers(members: readonly unknown[], ownName: string): void
   const validMembers = members as Addresses[];
   if (new Set(validMembers.map((each) => each.name)).size !== validMembers.length)
     throw usageError('Two members have the same name.');
-  if (new Set(validMembers.map((each) => each.id)).size !== validMembers.length) throw usageError('Two members have the same ID.');
+  if (new Set(validMembers.map((each) => each.id)).size !== validMembers.length)
+    throw usageError('Two members have the same ID.');
   if (!validMembers.some((each) => each.name === ownName)) {
-    throw usageError(`"${ownName}" is not in the list of members: ${validMembers.map((each) => each.name).join(', ')}.`);
+    throw usageError(
+      `"${ownName}" is not in the list of members: ${validMembers.map((each) => each.name).join(', ')}.`,
+    );
   }
 }
 

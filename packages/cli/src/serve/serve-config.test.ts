@@ -54,7 +54,9 @@ test('warns about unknown variables, unless Kubernetes has set them', () => {
   const unknownVariables = { POLDER_TRUSTED_CA: 'secret.crt', POLDER_LEASE_READS: 'true' };
   expect(findUnknownVariables({ ...knownVariables, ...unknownVariables })).toEqual(Object.keys(unknownVariables));
   const warnings: string[] = [];
-  resolveServeConfig({ name: 'm1', data: 'x', members: MEMBER_LIST }, unknownVariables, (message) => warnings.push(message));
+  resolveServeConfig({ name: 'm1', data: 'x', members: MEMBER_LIST }, unknownVariables, (message) =>
+    warnings.push(message),
+  );
   expect(warnings).toEqual([
     expect.stringContaining('Unknown environment variables: POLDER_TRUSTED_CA, POLDER_LEASE_READS.'),
   ]);

@@ -5,7 +5,7 @@ import { readTextFile } from '../files/text-file.ts';
 import { checkMembers, usageError } from './member-list.ts';
 import { FIELDS, readSetting, type Setting } from './settings.ts';
 import { buildSigningConfig } from './signing-config.ts';
-import { type TlsField, buildTlsConfig, variableName } from './tls-config.ts';
+import { buildTlsConfig, type TlsField, variableName } from './tls-config.ts';
 
 /** Settings that have neither a flag nor an environment variable. */
 const FILE_ONLY = ['timing', 'leaseReads', 'registers', 'eventLogBytes'] as const;

@@ -36,7 +36,7 @@ async function serveUntil(stop: StopRequest, config: MemberConfig, hooks: ServeH
     hooks.onStarted?.(member);
     const outcome = await Promise.race([stop.asked, member.stopped]);
     if (outcome === 'asked') {
-      await systemd.stopping();
+      await systemd.notifyStopping();
       await member.close();
       if (errorCode(await member.stopped) === 'CloseTimeout') stop.killProcess();
       return;

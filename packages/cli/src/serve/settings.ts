@@ -7,30 +7,30 @@ export const LOG_LEVELS = ['trace', 'debug', 'info', 'warn', 'error', 'fatal', '
 
 /** The type of a setting. `read` converts a value, and returns undefined if it is invalid. */
 interface SettingType {
-  readonly wanted: string;
+  readonly expected: string;
   readonly read: (value: unknown) => unknown;
 }
 
 const STRING: SettingType = {
-  wanted: 'text',
+  expected: 'text',
   read: (value) => (typeof value === 'string' && value !== '' ? value : undefined),
 };
-const PATH: SettingType = { ...STRING, wanted: 'the path of a file' };
-const BOOLEAN: SettingType = { wanted: 'true or false', read: (value) => BOOLEAN_VALUES.get(value) };
+const PATH: SettingType = { ...STRING, expected: 'the path of a file' };
+const BOOLEAN: SettingType = { expected: 'true or false', read: (value) => BOOLEAN_VALUES.get(value) };
 const BOOLEAN_VALUES = new Map<unknown, boolean>([true, 'true', '1'].map((value) => [value, true]));
 for (const value of [false, 'false', '0']) BOOLEAN_VALUES.set(value, false);
 /** Accepts any value, because the member validates it. */
-const ANYTHING: SettingType = { wanted: 'anything', read: (value) => value };
+const ANYTHING: SettingType = { expected: 'anything', read: (value) => value };
 
 const MEMBERS: SettingType = {
-  wanted: 'name=id@peerHost:peerPort/clientHost:clientPort,... or an array of objects with these fields',
+  expected: 'name=id@peerHost:peerPort/clientHost:clientPort,... or an array of objects with these fields',
   read: (value) => (typeof value === 'string' ? parseMembers(value) : Array.isArray(value) ? value : undefined),
 };
 
 /** A comma-separated string, or an array of strings. The member itself validates each. */
 function listOf(description: string): SettingType {
   return {
-    wanted: `${description}, separated by commas, or an array of them`,
+    expected: `${description}, separated by commas, or an array of them`,
     read: (value) => (typeof value === 'string' ? value.split(',') : Array.isArray(value) ? value : undefined),
   };
 }
@@ -42,7 +42,7 @@ const SETTINGS = {
   join: BOOLEAN,
   autoReplace: BOOLEAN,
   replace: BOOLEAN,
-  dataDirectory: { ...STRING, wanted: 'the path of a directory' },
+  dataDirectory: { ...STRING, expected: 'the path of a directory' },
   breakable: BOOLEAN,
   logLevel: oneOf(LOG_LEVELS),
   slowRequestMs: integer(0, 'a number of milliseconds, or 0 for none'),
@@ -62,8 +62,8 @@ const SETTINGS = {
   listenClientUrls: listOf('a URL such as http://0.0.0.0:2379'),
   listenPeerUrls: listOf('a URL such as http://0.0.0.0:2380'),
   listenMetricsUrls: listOf('URLs such as http://0.0.0.0:2381'),
-  watchProgressNotifyInterval: { ...STRING, wanted: 'a duration such as 1m' },
-  authToken: { ...STRING, wanted: 'simple, or jwt,sign-method=RS256,priv-key=FILE,…' },
+  watchProgressNotifyInterval: { ...STRING, expected: 'a duration such as 1m' },
+  authToken: { ...STRING, expected: 'simple, or jwt,sign-method=RS256,priv-key=FILE,…' },
   authTokenTtl: integer(1, 'a number of seconds'),
   maxConcurrentStreams: integer(1, 'a number of calls'),
   hostWhitelist: listOf('host names such as db1.example'),
@@ -81,22 +81,22 @@ export const FIELDS: readonly string[] = [...Object.keys(SETTINGS), ...TLS_FIELD
 /** Returns undefined if the value was not given. Throws if it is invalid. */
 export function readSetting(setting: Setting, value: unknown): unknown {
   if (value === undefined || value === null) return undefined;
-  const { wanted, read }: SettingType = SETTINGS[setting];
+  const { expected, read }: SettingType = SETTINGS[setting];
   const parsed = read(value);
-  if (parsed === undefined) throw usageError(`${setting} is ${JSON.stringify(value)}. It must be ${wanted}.`);
+  if (parsed === undefined) throw usageError(`${setting} is ${JSON.stringify(value)}. It must be ${expected}.`);
   return parsed;
 }
 
 function oneOf(choices: readonly string[]): SettingType {
-  return { wanted: `one of ${choices.join(', ')}`, read: (value) => choices.find((word) => word === value) };
+  return { expected: `one of ${choices.join(', ')}`, read: (value) => choices.find((word) => word === value) };
 }
 
 /** Accepts numbers, and digits from flags and the environment. */
-function integer(minimum: number, wanted: string): SettingType {
+function integer(minimum: number, expected: string): SettingType {
   const toNumber = (value: unknown): unknown =>
     typeof value === 'string' && /^\d{1,16}$/.test(value) ? Number(value) : value;
   const isValid = (value: unknown): boolean => Number.isSafeInteger(value) && Number(value) >= minimum;
-  return { wanted, read: (value) => (isValid(toNumber(value)) ? toNumber(value) : undefined) };
+  return { expected, read: (value) => (isValid(toNumber(value)) ? toNumber(value) : undefined) };
 }
 
 function timing(): SettingType {
@@ -105,7 +105,7 @@ function timing(): SettingType {
     typeof value === 'object' &&
     Object.entries(value ?? {}).every(([name, us]) => names.includes(name) && Number.isSafeInteger(us) && us >= 0);
   return {
-    wanted: `an object with these numbers of microseconds: ${names.join(', ')}`,
+    expected: `an object with these numbers of microseconds: ${names.join(', ')}`,
     read: (value) => (isValid(value) ? value : undefined),
   };
 }

@@ -16,7 +16,11 @@ class FakeSystemd {
   constructor(address: string) {
     this.#socket = this.#library.func('int socket(int, int, int)')(1, 2, 0) as number;
     const socketAddress = Buffer.concat([Buffer.from(new Uint8Array(Uint16Array.of(1).buffer)), Buffer.from(address)]);
-    const bindResult = this.#library.func('int bind(int, const void *, uint32_t)')(this.#socket, socketAddress, socketAddress.length);
+    const bindResult = this.#library.func('int bind(int, const void *, uint32_t)')(
+      this.#socket,
+      socketAddress,
+      socketAddress.length,
+    );
     if (bindResult !== 0) throw new Error(`cannot listen on ${address}`);
   }
 
@@ -84,7 +88,7 @@ describe.runIf(process.platform === 'linux')('systemd', () => {
 
   test('systemd can be notified at an abstract socket address', async () => {
     const abstractListener = new FakeSystemd(`\0polder-${process.pid}`);
-    await new Systemd(`@polder-${process.pid}`).stopping();
+    await new Systemd(`@polder-${process.pid}`).notifyStopping();
     expect(abstractListener.heard()).toEqual(['STOPPING=1']);
     abstractListener.close();
   });

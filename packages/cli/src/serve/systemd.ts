@@ -36,7 +36,7 @@ export class Systemd {
     }
   }
 
-  stopping(): Promise<void> {
+  notifyStopping(): Promise<void> {
     return this.#notify('STOPPING=1');
   }
 

@@ -33,7 +33,13 @@ export function buildTlsConfig(readSetting: SettingReader): Pick<MemberConfig, '
   );
   const peerTls = withRestrictions(
     readSetting,
-    readTlsFiles(readSetting, ['peerCertFile', 'peerKeyFile', 'peerTrustedCaFile', 'peerCrlFile', 'peerClientCertAuth']),
+    readTlsFiles(readSetting, [
+      'peerCertFile',
+      'peerKeyFile',
+      'peerTrustedCaFile',
+      'peerCrlFile',
+      'peerClientCertAuth',
+    ]),
     { allowedCn: 'peerCertAllowedCn', allowedHostname: 'peerCertAllowedHostname' },
     'peerCertFile',
   );
@@ -48,7 +54,9 @@ export function buildTlsConfig(readSetting: SettingReader): Pick<MemberConfig, '
 }
 
 function readTlsFiles(readSetting: SettingReader, fields: readonly [TlsField, TlsField, TlsField, TlsField, TlsField]) {
-  const [certFile, keyFile, trustedCaFile, crlFile] = fields.slice(0, 4).map((field) => parsePath(field, readSetting(field)));
+  const [certFile, keyFile, trustedCaFile, crlFile] = fields
+    .slice(0, 4)
+    .map((field) => parsePath(field, readSetting(field)));
   const requiresClientCert = parseBoolean(fields[4], readSetting(fields[4]));
   if ([certFile, keyFile, trustedCaFile, crlFile].every((file) => file === undefined) && !requiresClientCert)
     return null;

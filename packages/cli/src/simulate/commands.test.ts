@@ -67,7 +67,9 @@ test('rejects an export that is not a scenario, and lists those that are', async
   );
   await expect(loadScenario({ type: 'file', path, exported: 'default' })).rejects.toThrow('--export could name one');
   const throwingModule = writeFile('broken.mjs', 'throw new Error("out of order")');
-  await expect(loadScenario({ type: 'file', path: throwingModule, exported: 'default' })).rejects.toThrow('out of order');
+  await expect(loadScenario({ type: 'file', path: throwingModule, exported: 'default' })).rejects.toThrow(
+    'out of order',
+  );
 });
 
 test('the scenario "raft" is Raft’s general random-fault scenario', async () => {

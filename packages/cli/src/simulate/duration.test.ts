@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { formatDuration, formatCount, parseDurationFlag } from './duration.ts';
+import { formatCount, formatDuration, parseDurationFlag } from './duration.ts';
 
 test('parses durations with units, and formats them so that they parse again', () => {
   for (const [text, ms] of [

@@ -112,7 +112,12 @@ function pairOperations(history: readonly HistoryEvent[]): DrawnOperation[] {
     pendingByProcess.delete(process);
     const completedAt = type === 'info' ? Number.POSITIVE_INFINITY : position;
     // The value of a read is in its response, that of a write in its request.
-    operations[operationIndex] = { ...invocation, outcome: type, value: type === 'ok' ? value : invocation.value, completedAt };
+    operations[operationIndex] = {
+      ...invocation,
+      outcome: type,
+      value: type === 'ok' ? value : invocation.value,
+      completedAt,
+    };
   }
   return operations;
 }

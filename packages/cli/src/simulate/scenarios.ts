@@ -24,7 +24,7 @@ export interface ScenarioFlags {
 }
 
 /** Returns the scenario that the flags choose. Default: Raft. Throws for contradictory flags. */
-export function sourceOf({ protocol, scenario, export: exported }: ScenarioFlags): ScenarioSource {
+export function resolveScenarioSource({ protocol, scenario, export: exported }: ScenarioFlags): ScenarioSource {
   if (scenario === undefined) {
     if (exported !== undefined)
       throw usageError('--export requires --scenario, because it names an export of that file.');

@@ -94,7 +94,17 @@ function deterministicFields(report: CampaignReport): Partial<CampaignReport> {
 }
 
 test('a hunt on two threads has the same results as its seeds have in this process', async () => {
-  const { code, out } = await polder('hunt', ...QUICK_FLAGS, '--seeds', '4', '--from', '11', '--threads', '2', '--json');
+  const { code, out } = await polder(
+    'hunt',
+    ...QUICK_FLAGS,
+    '--seeds',
+    '4',
+    '--from',
+    '11',
+    '--threads',
+    '2',
+    '--json',
+  );
   const json = JSON.parse(out);
   const inProcess = quickScenario.run({ from: 11, seeds: 4 });
   expect(deterministicFields(json)).toEqual(deterministicFields(inProcess));

@@ -7,7 +7,8 @@ import type { Terminal } from '../terminal.ts';
 
 /** Converts a backup to an etcd snapshot. */
 export async function exportSnapshot(file: string, targetPath: string, terminal: Terminal): Promise<void> {
-  if (existsSync(targetPath)) throw new CommandError(ExitCode.failure, `${targetPath} already exists. Choose another name.`);
+  if (existsSync(targetPath))
+    throw new CommandError(ExitCode.failure, `${targetPath} already exists. Choose another name.`);
   try {
     const { keys, revision } = await writeEtcdFile(file, targetPath);
     terminal.progress(

@@ -6,7 +6,7 @@ import { type ClusterFlags, locate } from '../cluster/locate.ts';
 import { integer } from '../integer-flag.ts';
 import type { Terminal } from '../terminal.ts';
 import { exportSnapshot } from './export.ts';
-import { inspectSnapshot, formatSummary } from './inspect.ts';
+import { formatSummary, inspectSnapshot } from './inspect.ts';
 import { type RestoreCommand, restoreSnapshot } from './restore.ts';
 import { saveSnapshot } from './save.ts';
 

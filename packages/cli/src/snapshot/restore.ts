@@ -75,9 +75,13 @@ async function restoreOrCleanUp(directory: string, existed: boolean, restore: ()
       () => '',
       () => ` Incomplete data is still in ${directory}.`,
     );
-    throw new CommandError(ExitCode.failure, `Nothing was restored: ${messageOf(error).replace(/\.?$/, '.')}${leftoverNote}`, {
-      cause: error,
-    });
+    throw new CommandError(
+      ExitCode.failure,
+      `Nothing was restored: ${messageOf(error).replace(/\.?$/, '.')}${leftoverNote}`,
+      {
+        cause: error,
+      },
+    );
   }
 }
 

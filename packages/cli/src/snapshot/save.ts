@@ -57,7 +57,10 @@ async function chooseSource(
 
 async function download(url: string, tempPath: string): Promise<string> {
   const idleTimeout = new AbortController();
-  const timer = setTimeout(() => idleTimeout.abort(new Error(`no data for ${IDLE_TIMEOUT_MS / 1_000} s`)), IDLE_TIMEOUT_MS);
+  const timer = setTimeout(
+    () => idleTimeout.abort(new Error(`no data for ${IDLE_TIMEOUT_MS / 1_000} s`)),
+    IDLE_TIMEOUT_MS,
+  );
   try {
     return await receive(url, tempPath, idleTimeout.signal, () => timer.refresh());
   } finally {

@@ -23,7 +23,10 @@ const environment = () => ({ ...process.env, NO_COLOR: '1', XDG_STATE_HOME: join
 const pathTo = (name: string) => join(directory, name);
 
 async function polder(...args: string[]): Promise<string> {
-  const { stdout } = await execFileAsync(process.execPath, [COMMAND, ...args], { env: environment(), maxBuffer: 1 << 24 });
+  const { stdout } = await execFileAsync(process.execPath, [COMMAND, ...args], {
+    env: environment(),
+    maxBuffer: 1 << 24,
+  });
   return stdout;
 }
 
@@ -135,9 +138,13 @@ describe('polder snapshot', () => {
       return skip('This system lets nobody mount a file system in a name space of their own');
     }
     const restore = `"$0" "$1" snapshot restore ${pathTo('backup')} --data ${pathTo('disk')} 2>&1; ls -A ${pathTo('disk')}`;
-    const { stdout } = await execFileAsync('unshare', [...unshareFlags, `${mount} && ${restore}`, process.execPath, COMMAND], {
-      env: environment(),
-    });
+    const { stdout } = await execFileAsync(
+      'unshare',
+      [...unshareFlags, `${mount} && ${restore}`, process.execPath, COMMAND],
+      {
+        env: environment(),
+      },
+    );
     expect(stdout).toMatch(/Nothing was restored: .*Free some space, then start the member\.\n$/);
   });
 });

@@ -7,7 +7,10 @@ test('four members survive a Byzantine primary, and the checker names the violat
   const byzantineSteps = new ByzantineSteps();
   onTestFinished(() => byzantineSteps.close());
   const messages: string[] = [];
-  await runScript(byzantineSteps.steps, { apply: (fault) => byzantineSteps.cluster.apply(fault), onStep: (_, { text }) => messages.push(text) });
+  await runScript(byzantineSteps.steps, {
+    apply: (fault) => byzantineSteps.cluster.apply(fault),
+    onStep: (_, { text }) => messages.push(text),
+  });
   expect(messages).toEqual([
     expect.stringMatching(/tells half of the others something else; then m\d leads.*which are linearizable$/),
     expect.stringMatching(/^m\d and m\d lie.* read no value at key .* acknowledged at event/),

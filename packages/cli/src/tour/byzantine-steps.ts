@@ -73,7 +73,7 @@ export class ByzantineSteps {
       honest.map(async (writer, i) => {
         for (let count = 0; count < WRITES; count++) {
           const { key } = await this.#clients.writeUntilAcknowledged([writer], TIMEOUT_MS);
-          await this.#clients.untilRead(honest[(i + 1) % honest.length] as ClusterMember, key);
+          await this.#clients.readWithRetries(honest[(i + 1) % honest.length] as ClusterMember, key);
         }
       }),
     );
@@ -106,7 +106,10 @@ export class ByzantineSteps {
         this.#listHonest().find((member) => isSameHalf(member, primary) === isSame),
       ) as [ClusterMember, ClusterMember];
       const written = await this.#clients.write(writer, TIMEOUT_MS);
-      if (written !== null) await this.#clients.at(reader, (client, connection) => client.read(connection, written.key, TIMEOUT_MS));
+      if (written !== null)
+        await this.#clients.withClient(reader, (client, connection) =>
+          client.read(connection, written.key, TIMEOUT_MS),
+        );
       const { violation } = checkLinearizable(this.#clients.history);
       if (violation === undefined) return null;
       return `${formatNames(this.#byzantine)} lie, and the answers are no longer linearizable. The checker: "${violation.sentence}"`;

@@ -41,7 +41,7 @@ export class RegisterSteps {
   }
 
   /** Waits for a first strong write, before the partition. A new store needs all members for it. */
-  async begin(url: string): Promise<void> {
+  async writeInitialValue(url: string): Promise<void> {
     let refusal = '';
     const isWritten = async (): Promise<boolean> => {
       const reply = await this.#request(url, 'write', { level: 'strong', value: 'before' });
@@ -62,7 +62,10 @@ export class RegisterSteps {
       'write at',
       ...[smaller, larger].map(({ name, size }) => `${name}, on the side of ${size} of ${total}`),
     ];
-    const rows = LEVELS.map((requestedLevel, i) => [formatLevel(requestedLevel), ...sides.map((cells) => cells[i] ?? '')]);
+    const rows = LEVELS.map((requestedLevel, i) => [
+      formatLevel(requestedLevel),
+      ...sides.map((cells) => cells[i] ?? ''),
+    ]);
     return formatTable(headers, rows);
   }
 
@@ -91,7 +94,8 @@ export class RegisterSteps {
     const value = `${formatLevel(requestedLevel)} at ${name}`;
     const startMs = performance.now();
     const timeoutMs = hasMajority ? TIMEOUT_MS : MINORITY_TIMEOUT_MS;
-    const expected = hasMajority || requestedLevel.level !== 'strong' ? requestedLevel.level : (requestedLevel.degradeTo ?? null);
+    const expected =
+      hasMajority || requestedLevel.level !== 'strong' ? requestedLevel.level : (requestedLevel.degradeTo ?? null);
     let reply = await this.#request(url, 'write', { ...requestedLevel, value }, timeoutMs);
     // Retries, because a request that falls back to a weaker level gets only half of the time limit, which a busy
     // machine may exceed.

@@ -114,8 +114,8 @@ export class Tour {
       afterMs: PAUSE_BETWEEN_STEPS_MS,
       do: () => this.#killAllAndStart(),
       expects: async (startedMs) => {
-        const { by } = await this.#clients.writeUntilAcknowledged(this.#cluster.members);
-        return `none answered; ${by} acknowledged the next write ${formatElapsed(startedMs)} after the start`;
+        const { memberName } = await this.#clients.writeUntilAcknowledged(this.#cluster.members);
+        return `none answered; ${memberName} acknowledged the next write ${formatElapsed(startedMs)} after the start`;
       },
     },
   ];
@@ -163,7 +163,7 @@ export class Tour {
     for (const [index, member] of members.entries()) {
       const reader = members[(index + 1) % members.length] as ClusterMember;
       const { key, value } = await this.#clients.writeUntilAcknowledged([member]);
-      const actual = await this.#clients.untilRead(reader, key);
+      const actual = await this.#clients.readWithRetries(reader, key);
       if (actual !== value) throw new Error(`${reader.name} read ${actual} after ${value} was acknowledged`);
     }
     return `${members.length} writes acknowledged, each read back elsewhere`;
@@ -180,15 +180,15 @@ export class Tour {
   }
 
   async #expectFailover(killedMs: number): Promise<string> {
-    const { by } = await this.#clients.writeUntilAcknowledged(
+    const { memberName } = await this.#clients.writeUntilAcknowledged(
       this.#cluster.members.filter((each) => each !== this.#victim),
     );
-    return `${this.#victim.name} is dead; ${by} acknowledged the next write after ${formatElapsed(killedMs)}`;
+    return `${this.#victim.name} is dead; ${memberName} acknowledged the next write after ${formatElapsed(killedMs)}`;
   }
 
   async #isolateLeader(): Promise<ClusterFault[]> {
     const { leader } = await this.#cluster.waitForLeader();
-    await this.#registers.begin(leader.url);
+    await this.#registers.writeInitialValue(leader.url);
     const others = this.#cluster.members.filter((member) => member !== leader);
     const minority: Members = [leader, ...others.splice(0, Math.floor(others.length / 2) - 1)];
     this.#sides = { minority, majority: others as unknown as Members };
@@ -207,11 +207,11 @@ export class Tour {
   async #expectOnlyMajorityWrites(cutMs: number): Promise<string> {
     const { minority, majority } = this.#partition;
     const attempt = this.#clients.write(minority[0], MINORITY_TIMEOUT_MS);
-    const { by } = await this.#clients.writeUntilAcknowledged(majority);
+    const { memberName } = await this.#clients.writeUntilAcknowledged(majority);
     const gap = formatElapsed(cutMs);
     if ((await attempt) !== null) throw new Error(`${minority[0].name} acknowledged a write without a majority`);
     const cutOff = minority.map(({ name }) => name).join('+');
-    return `${cutOff} acknowledged no write; ${by} of the majority acknowledged one after ${gap}`;
+    return `${cutOff} acknowledged no write; ${memberName} of the majority acknowledged one after ${gap}`;
   }
 
   async #expectLevelGuarantees(): Promise<string> {
@@ -248,7 +248,7 @@ export class Tour {
   #readContents(member: ClusterMember): Promise<string[]> {
     const key = new TextEncoder().encode(this.#prefix);
     const rangeEnd = new TextEncoder().encode(`${this.#prefix.slice(0, -1)}0`); // '0' follows '/'
-    return this.#clients.at(member, async (_, connection) => {
+    return this.#clients.withClient(member, async (_, connection) => {
       const request = { key, rangeEnd, serializable: true };
       const { kvs } = await connection.call('read', 'range', request, { timeout: CONTENTS_TIMEOUT_MS });
       return kvs.map((kv) => [kv.key.join(), kv.value.join(), kv.createRevision, kv.modRevision, kv.version].join(' '));
@@ -263,10 +263,10 @@ export class Tour {
   }
 
   async #expectNoLostWrites(): Promise<string> {
-    const lost = await this.#clients.lostWrites();
+    const lost = await this.#clients.findLostWrites();
     if (lost.length > 0) throw new Error(`${lost.length} acknowledged writes are lost, such as ${lost[0]}`);
-    const { ledger, keys } = this.#clients;
-    return `${ledger.size} keys written once all hold their value; all ${keys.size} keys read`;
+    const { acknowledgedValues, keys } = this.#clients;
+    return `${acknowledgedValues.size} keys written once all hold their value; all ${keys.size} keys read`;
   }
 }
 

@@ -38,7 +38,8 @@ export function joinLogs(texts: readonly string[]): string {
   }
   const bodies = logs.map(({ events }) => events.map(({ text }) => text).join(''));
   const removedCount = initialCount - countEvents(logs);
-  const label = removedCount === 0 ? '' : shiVizDelimiter(`without ${removedCount} events whose causes are in no file yet`);
+  const label =
+    removedCount === 0 ? '' : shiVizDelimiter(`without ${removedCount} events whose causes are in no file yet`);
   return `${shiVizHeader('polder')}${label}${bodies.join('')}`;
 }
 

@@ -6,7 +6,11 @@ import { formatClockProblem, readTraces, type TraceOptions } from './trace-file.
 const SHOWN_RACES = 3;
 
 /** Summarizes every trace of the file. The exit code is 1 if any clock is malformed. */
-export function summarizeTraces(path: string, options: TraceOptions, json: boolean): { text: string; exitCode: ExitCode } {
+export function summarizeTraces(
+  path: string,
+  options: TraceOptions,
+  json: boolean,
+): { text: string; exitCode: ExitCode } {
   const traces = readTraces(path, options);
   const isMalformed = traces.some(({ result }) => result.type === 'malformed');
   const text = json

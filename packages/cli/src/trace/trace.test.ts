@@ -76,7 +76,10 @@ test('summary counts events, messages and races, and checks all clocks', async (
 
 test('summary reports the file, line and expected value of the first malformed clock, and exits with 1 (C4)', async () => {
   const path = writeLog(
-    writeShiViz([{ label: '', events: buildShopEvents() }], 'default').replace('{"orders":1,"stock":2}', '{"orders":1}'),
+    writeShiViz([{ label: '', events: buildShopEvents() }], 'default').replace(
+      '{"orders":1,"stock":2}',
+      '{"orders":1}',
+    ),
   );
   const { code, out } = await run('summary', path);
   expect(code).toBe(1);

@@ -76,7 +76,10 @@ export function writeJoinerConfig(
   const file = { name, cluster, join: true, members: allAddresses, dataDirectory };
   writeConfig(directory, name, {
     ...file,
-    ...buildStartFields({ ...others, ...protocol, ...(firstMemberConfig.autoReplace === true ? { autoReplace: true } : {}) }, name),
+    ...buildStartFields(
+      { ...others, ...protocol, ...(firstMemberConfig.autoReplace === true ? { autoReplace: true } : {}) },
+      name,
+    ),
   });
 }
 
@@ -107,8 +110,10 @@ function buildStartFields(
     ...tls,
     ...protocol,
     ...(settings.autoReplace === undefined ? {} : { autoReplace: settings.autoReplace }),
-    ...signing?.fieldsOf(name),
-    ...(newBuckets.length === 0 ? {} : { registers: { ...previous?.registers, buckets: [...keptBuckets, ...newBuckets] } }),
+    ...signing?.configFields(name),
+    ...(newBuckets.length === 0
+      ? {}
+      : { registers: { ...previous?.registers, buckets: [...keptBuckets, ...newBuckets] } }),
   };
 }
 

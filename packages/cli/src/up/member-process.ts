@@ -57,7 +57,7 @@ export class MemberProcess {
     return this.#child?.pid ?? null;
   }
 
-  get paused(): boolean {
+  get isPaused(): boolean {
     return this.#isPaused;
   }
 

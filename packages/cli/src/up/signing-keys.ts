@@ -6,7 +6,7 @@ import { writeAtomically } from '../cluster/cluster-file.ts';
 
 export interface SigningKeyFiles {
   /** Returns the fields to add to a member's configuration file. */
-  readonly fieldsOf: (member: string) => { readonly signingKeyFile: string; readonly publicKeysFile: string };
+  readonly configFields: (member: string) => { readonly signingKeyFile: string; readonly publicKeysFile: string };
 }
 
 export function makeSigningKeys(directory: string, members: readonly string[]): SigningKeyFiles {
@@ -21,5 +21,5 @@ export function makeSigningKeys(directory: string, members: readonly string[]): 
     });
     writeAtomically(publicKeysFile, lines.join(''));
   }
-  return { fieldsOf: (member) => ({ signingKeyFile: keyPath(member), publicKeysFile }) };
+  return { configFields: (member) => ({ signingKeyFile: keyPath(member), publicKeysFile }) };
 }

@@ -22,7 +22,7 @@ import { CommandError, ExitCode, systemReason } from '../exit-code.ts';
 import { makeDirectory } from '../files/make-directory.ts';
 import { polderCommand, shellWord } from '../shell-word.ts';
 import { type LocalCertificates, makeCertificates } from './certificates.ts';
-import { isListening, areFree, checkFree, findFreePorts } from './free-ports.ts';
+import { areFree, checkFree, findFreePorts, isListening } from './free-ports.ts';
 import { formatLogTail } from './log-lines.ts';
 import { configPath, writeFounderConfig, writeJoinerConfig } from './member-config.ts';
 import { MemberProcess } from './member-process.ts';
@@ -131,7 +131,7 @@ export class Supervisor {
    * Waits until every member responds and knows a leader, or waits to be added. If a member exits first, throws with
    * the tail of its log.
    */
-  async ready(): Promise<void> {
+  async waitUntilReady(): Promise<void> {
     const deadline = performance.now() + READY_TIMEOUT_MS;
     for (;;) {
       const exitedMember = this.#members.find(({ process: member }) => member.pid === null)?.process;
@@ -140,7 +140,9 @@ export class Supervisor {
         const text = `Member ${exitedMember.name} failed to start. Last lines of its log (${exitedMember.logPath}):\n${lines}`;
         const command = `${polderCommand()} up --data ${shellWord(this.directory)} --auto-replace`;
         const canAutoReplaceHelp = this.#options.autoReplace !== true && this.#members.length > 2;
-        throw this.#rejectSettings(canAutoReplaceHelp ? `${text}\nIf its data is damaged or lost, run: ${command}` : text);
+        throw this.#rejectSettings(
+          canAutoReplaceHelp ? `${text}\nIf its data is damaged or lost, run: ${command}` : text,
+        );
       }
       if ((await this.#isReady()) && (await this.#areBucketsOpen())) return;
       if (performance.now() > deadline) {

@@ -75,12 +75,12 @@ test('polder up --auto-replace brings back members that are wiped while they run
     return (await Promise.all(voters.map(({ name }) => readIdentity(name)))).map(({ number }) => number);
   };
   const firstRun = startPolder(['up', '--base-port=0', '--members=3'], environment);
-  await firstRun.printed('m1');
+  await firstRun.waitForOutput('m1');
   await polder('put', 'key', 'value', '--data', data);
   await firstRun.stop('SIGTERM');
   await rm(join(data, 'm2'), { recursive: true });
   const secondRun = startPolder(['up', '--auto-replace'], environment);
-  await secondRun.printed('m1');
+  await secondRun.waitForOutput('m1');
   await expect.poll(listVoterIds).toEqual([1, 3, 4]);
   await rm(join(data, 'm1'), { recursive: true, maxRetries: 3 });
   // If the register store has not applied the first replacement yet, the leader waits a minute for it.
@@ -96,7 +96,7 @@ describe('restarting a cluster', () => {
     const up = (...flags: string[]) =>
       startPolder(['up', '--base-port=0', ...dataFlags, ...flags], { XDG_STATE_HOME: directory });
     const firstRun = up('--members=1', ...firstFlags);
-    await firstRun.printed('m1');
+    await firstRun.waitForOutput('m1');
     return { dataFlags, up, first: firstRun };
   }
 
@@ -107,7 +107,7 @@ describe('restarting a cluster', () => {
       await polder('write', 'carts/a', 'milk', '--level=strong', ...dataFlags);
       await firstRun.stop('SIGTERM');
       expect(await up(flag).closed).toBe(1);
-      await up().printed('m1');
+      await up().waitForOutput('m1');
       expect(await polder('read', 'carts/a', ...dataFlags)).toContain('milk');
     },
   );
@@ -118,7 +118,7 @@ describe('restarting a cluster', () => {
     await firstRun.stop('SIGTERM');
     const [, data = ''] = dataFlags;
     await rename(data, `${data}-moved`);
-    await up('--data', `${data}-moved`).printed('m1');
+    await up('--data', `${data}-moved`).waitForOutput('m1');
     expect(await polder('get', 'key', '--data', `${data}-moved`)).toContain('value');
     expect(existsSync(data)).toBe(false);
   });
@@ -127,7 +127,7 @@ describe('restarting a cluster', () => {
     const { dataFlags, up, first: firstRun } = await newCluster('--siblings-prefix=carts/');
     await polder('write', 'carts/a', 'milk', '--siblings', ...dataFlags);
     await firstRun.stop('SIGKILL');
-    await up('--strong-prefix=locks/').printed('m1');
+    await up('--strong-prefix=locks/').waitForOutput('m1');
     expect(await polder('read', 'carts/a', '--siblings', ...dataFlags)).toContain('milk');
   });
 });

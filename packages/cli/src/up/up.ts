@@ -29,7 +29,7 @@ export async function up(options: UpCommand, terminal: Terminal): Promise<ExitCo
   const supervisor = await Supervisor.start(withEventLogs(options));
   let page: PageServer | null = null;
   const work = async (): Promise<ExitCode | 'stay'> => {
-    await supervisor.ready();
+    await supervisor.waitUntilReady();
     const readyMs = performance.now() - startedMs;
     page = await openPage(supervisor.directory);
     return run(supervisor, options, terminal, { readyMs, earlier, page });

@@ -125,7 +125,10 @@ export class BalancedCall {
     if (timeoutMs === null) return null;
     const headerTimeout = new AbortController();
     const reason = new DOMException(`The backend sent no headers within ${timeoutMs} ms.`, 'TimeoutError');
-    return { signal: headerTimeout.signal, alarm: runtime.platform.schedule(timeoutMs, () => headerTimeout.abort(reason)) };
+    return {
+      signal: headerTimeout.signal,
+      alarm: runtime.platform.schedule(timeoutMs, () => headerTimeout.abort(reason)),
+    };
   }
 }
 

@@ -124,7 +124,7 @@ class BackendsResolver implements experimental.Resolver {
 
 /** The attempts of one call. */
 class Attempts extends experimental.BaseFilter {
-  readonly tried = new Set<string>();
+  readonly triedAddresses = new Set<string>();
   #current: Picked | null = null;
 
   begin(picked: Picked): void {
@@ -279,7 +279,7 @@ class ReadyPicker implements experimental.Picker {
   pick(call: experimental.PickArgs): experimental.PickResult {
     const attempts = attemptsByCall.get(call.extraPickInfo);
     const isReady = (address: string): boolean => this.#ready.has(address);
-    const isUntried = (address: string): boolean => isReady(address) && attempts?.tried.has(address) !== true;
+    const isUntried = (address: string): boolean => isReady(address) && attempts?.triedAddresses.has(address) !== true;
     // If all backends were tried, reuse one. This lets a call reach the only backend again after it restarts.
     const picked = this.#backends.pick(isUntried) ?? this.#backends.pick(isReady);
     const connection = this.#ready.get(picked?.address ?? '');
@@ -287,7 +287,7 @@ class ReadyPicker implements experimental.Picker {
     attempts?.begin(picked);
     return {
       ...connection.getPicker().pick(call),
-      onCallStarted: () => attempts?.tried.add(picked.address),
+      onCallStarted: () => attempts?.triedAddresses.add(picked.address),
       onCallEnded: (code) => picked.end(toCallResult(code)),
     };
   }

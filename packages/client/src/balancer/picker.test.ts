@@ -44,7 +44,8 @@ function fail(choice: Picker, address: string, times = 5): void {
   for (let time = 0; time < times; time++) choice.pick((each) => each === address)?.end('failed');
 }
 
-const ejectedAddresses = (choice: Picker) => choice.status().flatMap(({ address, isEjected }) => (isEjected ? [address] : []));
+const ejectedAddresses = (choice: Picker) =>
+  choice.status().flatMap(({ address, isEjected }) => (isEjected ? [address] : []));
 
 test('calls spread evenly over equal backends', () => {
   const counts = simulateCalls(setUp(10), 10_000, 1, () => ({ tookMs: 20 }));

@@ -69,7 +69,7 @@ class DecayingAverage {
   }
 
   /** Returns the average. `prior` counts as one recent sample, so the average decays toward it as the samples age. */
-  at(now: number, prior: number): number {
+  valueAt(now: number, prior: number): number {
     const decay = this.#decayFactor(now);
     return (this.#sum * decay + prior) / (this.#weight * decay + 1);
   }
@@ -84,7 +84,7 @@ class Backend {
   readonly latency = new DecayingAverage();
   calls = 0;
   /** Sum of the times at which the calls in progress started. */
-  startsMs = 0;
+  startTimesSumMs = 0;
   /** Failures since the last success. */
   failures = 0;
   ejections = 0;
@@ -107,8 +107,8 @@ class Backend {
   latencyMs(now: number, averageMs: number): number {
     // The average age of the requests in flight is a lower bound on their latency. This exposes an unresponsive
     // backend.
-    const waitedMs = this.calls === 0 ? 0 : now - this.startsMs / this.calls;
-    return Math.max(waitedMs, this.latency.at(now, averageMs));
+    const waitedMs = this.calls === 0 ? 0 : now - this.startTimesSumMs / this.calls;
+    return Math.max(waitedMs, this.latency.valueAt(now, averageMs));
   }
 }
 
@@ -134,7 +134,10 @@ export class Picker {
     const now = this.#platform.now();
     const existing = new Map(this.#backends.map((backend) => [backend.address, backend]));
     const joinedMs = existing.size === 0 ? -Infinity : now;
-    this.#backends = Array.from(new Set(addresses), (address) => existing.get(address) ?? new Backend(address, joinedMs));
+    this.#backends = Array.from(
+      new Set(addresses),
+      (address) => existing.get(address) ?? new Backend(address, joinedMs),
+    );
     // The limit on ejections also applies after the list has shrunk.
     const ejected = this.#ejectedBackends(now).sort((left, right) => left.ejectedAtMs - right.ejectedAtMs);
     for (const backend of ejected.slice(0, Math.max(0, ejected.length - this.#maxEjected()))) reinstateAt(backend, now);
@@ -185,7 +188,7 @@ export class Picker {
 
   #start(backend: Backend, startedMs: number): Picked {
     backend.calls++;
-    backend.startsMs += startedMs;
+    backend.startTimesSumMs += startedMs;
     let hasEnded = false;
     const end = (result: CallResult): void => {
       if (result !== 'succeeded' && result !== 'failed' && result !== 'ignored') {
@@ -194,7 +197,7 @@ export class Picker {
       if (hasEnded) return;
       hasEnded = true;
       backend.calls--;
-      backend.startsMs = backend.calls === 0 ? 0 : backend.startsMs - startedMs;
+      backend.startTimesSumMs = backend.calls === 0 ? 0 : backend.startTimesSumMs - startedMs;
       const now = this.#platform.now();
       if (result === 'succeeded') this.#onSuccess(backend, now, now - startedMs);
       if (result === 'failed') this.#onFailure(backend, now, now - startedMs);
@@ -213,7 +216,7 @@ export class Picker {
   #onFailure(backend: Backend, now: number, tookMs: number): void {
     backend.latency.add(now, Math.max(tookMs, this.#averageLatencyMs(now) * FAILURE_FACTOR));
     backend.failures++;
-    const isCommon = this.#failureRate.at(now, 0) > COMMON_FAILURE_SHARE;
+    const isCommon = this.#failureRate.valueAt(now, 0) > COMMON_FAILURE_SHARE;
     this.#failureRate.add(now, 1);
     const isEjected = backend.ejectedUntilMs > now;
     if (isCommon || isEjected || backend.failures < EJECT_AFTER || !this.#backends.includes(backend)) return;
@@ -236,7 +239,7 @@ export class Picker {
   }
 
   #averageLatencyMs(now: number): number {
-    return this.#overallLatency.at(now, INITIAL_LATENCY_MS);
+    return this.#overallLatency.valueAt(now, INITIAL_LATENCY_MS);
   }
 }
 

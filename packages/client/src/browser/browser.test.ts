@@ -119,7 +119,7 @@ it('is at most 16 kB, minified and compressed, and uses no Node APIs', async () 
 
 // This test must be last, because it enables authentication and the other tests do not log in.
 it('logs in, and logs in again when its token has expired', async () => {
-  await server.guard();
+  await server.enableAuth();
   expect(await failureOf(connect([url]))).toMatchObject({ code: 'Unauthenticated' });
   expect(await failureOf(connect([url], { user: { name: 'ann', password: 'x' } }))).toMatchObject({
     code: 'Unauthenticated',
@@ -129,7 +129,7 @@ it('logs in, and logs in again when its token has expired', async () => {
   const first = changes.next();
   await ann.put('a/b', '1');
   expect(await first).toMatchObject({ value: { entry: { text: '1' } } });
-  await server.forgetLogins();
+  await server.invalidateTokens();
   await ann.put('a/b', '2');
   expect(await changes.next()).toMatchObject({ value: { entry: { text: '2' } } });
   expect(await failureOf(ann.put('b', '1'))).toMatchObject({ code: 'PermissionDenied' });

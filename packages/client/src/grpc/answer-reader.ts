@@ -1,5 +1,5 @@
 import { startDecoding } from './early-pairs.ts';
-import { COMPRESSED, HEADER_BYTES, messageLength, rejectCompressed } from './frame.ts';
+import { COMPRESSED, HEADER_BYTES, messageLength, refuseCompressed } from './frame.ts';
 
 /** Responses may be larger than requests: etcd does not limit the size of a range either. */
 const MAX_RESPONSE_BYTES = 512 * 1024 * 1024;
@@ -9,7 +9,7 @@ const NO_BYTES = new Uint8Array(0);
  * Collects the message of a unary response. Unlike `FrameReader`, it trusts the server and allocates the announced size
  * up front. So a large response is copied once, and its key-value pairs are decoded as it arrives.
  */
-export class ResponseReader {
+export class AnswerReader {
   readonly #hasPairs: boolean;
   /** The first bytes of an incomplete frame header. */
   #header: Uint8Array = NO_BYTES;
@@ -41,7 +41,7 @@ export class ResponseReader {
       this.#header = bytes;
       return NO_BYTES;
     }
-    if (bytes[0] === COMPRESSED) rejectCompressed();
+    if (bytes[0] === COMPRESSED) refuseCompressed();
     const end = HEADER_BYTES + messageLength(bytes, MAX_RESPONSE_BYTES);
     if (bytes.length >= end) {
       this.answer = bytes.subarray(HEADER_BYTES, end);

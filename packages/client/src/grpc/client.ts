@@ -2,12 +2,12 @@ import type { ClientHttp2Session, IncomingHttpHeaders } from 'node:http2';
 import { connect, constants } from 'node:http2';
 import { connect as connectTcp, isIP, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
-import { ResponseReader } from './answer-reader.ts';
+import { AnswerReader } from './answer-reader.ts';
 import { type StreamOptions, streamCall } from './client-stream.ts';
 import { DETAILS_TRAILER, decodeDetails } from './details.ts';
 import { frameMessage } from './frame.ts';
 import { clientTiming, KeepAlive, onTooManyPings } from './keep-alive.ts';
-import { ASKS_FOR_CERTIFICATE, UNTRUSTED_CLIENT_HINT, explainTlsFailure } from './reasons.ts';
+import { ASKS_FOR_CERTIFICATE, MAY_DISTRUST, whyNotTrusted } from './reasons.ts';
 import { decodeGrpcMessage, formatGrpcTimeout, GrpcCode, GrpcError } from './status.ts';
 
 /** Number of event-loop iterations needed to read a short response. */
@@ -193,7 +193,7 @@ export class GrpcClient {
       te: 'trailers',
       'grpc-timeout': formatGrpcTimeout(timeoutMs),
     });
-    const reader = new ResponseReader(method === RANGE);
+    const reader = new AnswerReader(method === RANGE);
     let status: IncomingHttpHeaders | null = null;
     const release = this.#keepAlive.hold();
     const settle = (outcome: Uint8Array | GrpcError): void => {
@@ -211,7 +211,7 @@ export class GrpcClient {
     const onAbort = (): void => cancel(new GrpcError(GrpcCode.cancelled, 'cancelled by the caller'));
     const onTimeout = (): void =>
       cancel(new GrpcError(GrpcCode.deadlineExceeded, `no response within ${Math.round(timeoutMs)} ms`));
-    const timer = setTimeout(() => afterPendingIo(onTimeout), timeoutMs);
+    const timer = setTimeout(() => afterReading(onTimeout), timeoutMs);
     signal?.addEventListener('abort', onAbort, { once: true });
     stream.on('response', (headers) => {
       if (headers['grpc-status'] !== undefined) status = headers;
@@ -254,14 +254,14 @@ export class GrpcClient {
  * Runs `callback` after pending I/O, so that a blocked event loop does not time out a response that has already
  * arrived.
  */
-export function afterPendingIo(callback: () => void, ticks = READ_TICKS): void {
+export function afterReading(callback: () => void, ticks = READ_TICKS): void {
   if (ticks === 0) callback();
-  else setImmediate(() => afterPendingIo(callback, ticks - 1));
+  else setImmediate(() => afterReading(callback, ticks - 1));
 }
 
 function describeConnectFailure(cause: Error, tls: ClientCredentials | undefined): string {
   const hasCertificate = tls?.cert !== undefined;
-  const reason = explainTlsFailure(cause);
+  const reason = whyNotTrusted(cause);
   // Go servers send this alert if they require a client certificate and get none.
   if (!hasCertificate && /ALERT_BAD_CERTIFICATE/.test(Object(cause).code)) return ASKS_FOR_CERTIFICATE;
   if (reason !== null) return reason;
@@ -269,7 +269,7 @@ function describeConnectFailure(cause: Error, tls: ClientCredentials | undefined
   if (!(cause instanceof ClosedByServer)) return cause.message;
   // A server that rejects a certificate, or the lack of TLS, may close the connection without saying why.
   if (tls === undefined) return `${CLOSED}: perhaps it expects TLS (https://)`;
-  return hasCertificate ? `${CLOSED}: ${UNTRUSTED_CLIENT_HINT}` : CLOSED;
+  return hasCertificate ? `${CLOSED}: ${MAY_DISTRUST}` : CLOSED;
 }
 
 function dial(host: string, port: number, tls: ClientCredentials | undefined): Socket {

@@ -39,7 +39,7 @@ export class FrameReader {
   #chunks: Uint8Array[] = [];
   #bufferedBytes = 0;
 
-  constructor(maxBytes: number, decompress: (message: Uint8Array) => Uint8Array = rejectCompressed) {
+  constructor(maxBytes: number, decompress: (message: Uint8Array) => Uint8Array = refuseCompressed) {
     this.#maxBytes = maxBytes;
     this.#decompress = decompress;
   }
@@ -87,7 +87,7 @@ export class FrameReader {
   }
 }
 
-export function rejectCompressed(): never {
+export function refuseCompressed(): never {
   throw new GrpcError(GrpcCode.unimplemented, 'grpc: Decompressor is not installed for the message encoding');
 }
 

@@ -41,7 +41,7 @@ export function onTooManyPings(server: string, { everyMs }: KeepAliveTiming): Gr
 export const SERVER_TIMING: KeepAliveTiming = { everyMs: 10_000, withinMs: 20_000 };
 
 /** An `Http2Session` of node:http2, or a connection that behaves like one. */
-export interface PingableSession {
+export interface Pinged {
   readonly destroyed: boolean;
   ping(callback: (error: Error | null) => void): unknown;
   destroy(error: Error): void;
@@ -49,13 +49,13 @@ export interface PingableSession {
 }
 
 export class KeepAlive {
-  readonly #session: PingableSession;
+  readonly #session: Pinged;
   readonly #timing: KeepAliveTiming;
   #timer: NodeJS.Timeout | null = null;
   #hasReceivedData = false;
   #holders = 0;
 
-  constructor(session: PingableSession, timing: KeepAliveTiming) {
+  constructor(session: Pinged, timing: KeepAliveTiming) {
     this.#session = session;
     this.#timing = timing;
     session.once('close', () => this.#stop());

@@ -1,5 +1,5 @@
 export const ASKS_FOR_CERTIFICATE = 'it asks for a certificate: give one, and its key (--cert, --key)';
-export const UNTRUSTED_CLIENT_HINT =
+export const MAY_DISTRUST =
   'perhaps it does not trust the certificate of this client, which may be revoked, expired or of another CA: see the member’s log';
 
 /** Actionable explanations of failed TLS handshakes, by Node's error code. "It" is the peer. */
@@ -27,7 +27,7 @@ const REASONS: readonly (readonly [RegExp, string])[] = [
 ];
 
 /** Explains a TLS failure. Returns null if the error has another cause. */
-export function explainTlsFailure(error: unknown): string | null {
+export function whyNotTrusted(error: unknown): string | null {
   const { code, host, cert } = (error ?? {}) as {
     code?: unknown;
     host?: string;

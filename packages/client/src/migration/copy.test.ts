@@ -118,7 +118,7 @@ test('an interrupted copy resumes where it stopped', async () => {
 test('follows writes, deletions and leases until the cutover, despite compactions and lost responses', async () => {
   const faults = (client: ReturnType<VirtualServer['connect']>): void => {
     client.maxLatencyMs = 20;
-    client.faultOf = () => (['refused', 'lostAnswer', 'lateEffect'] as const)[randomInt(60)] ?? 'none';
+    client.chooseFault = () => (['refused', 'lostAnswer', 'lateEffect'] as const)[randomInt(60)] ?? 'none';
   };
   [source, target] = [connectTo(from, faults), connectTo(to, faults)];
   const writer = connectTo(from);

@@ -98,7 +98,7 @@ class Copy {
 
   async run(): Promise<Copied> {
     const { until, replace = false, raiseRevision = true } = this.#options;
-    if (raiseRevision) await this.#target.checkRaise(await this.#sourceRevision());
+    if (raiseRevision) await this.#target.checkRevisionGap(await this.#sourceRevision());
     await this.#target.claim(this.#source, replace);
     for (let comparisons = 0; comparisons < MAX_COMPARISONS; ) {
       const revision = await this.#sourceRevision();
@@ -157,7 +157,14 @@ class Copy {
     const sourceRevision = await this.#sourceRevision();
     await this.#raise(sourceRevision);
     const targetRevision = await this.#target.release();
-    return { keys, leased, digest, sourceRevision, targetRevision, isQuiet: sourceRevision === revisionBeforeComparison };
+    return {
+      keys,
+      leased,
+      digest,
+      sourceRevision,
+      targetRevision,
+      isQuiet: sourceRevision === revisionBeforeComparison,
+    };
   }
 
   /** Raises the target's revision to that of the source. The copy's final write then takes it above the source's. */

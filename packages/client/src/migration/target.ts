@@ -60,7 +60,7 @@ export class Target {
     return succeeded;
   }
 
-  async checkRaise(targetRevision: number): Promise<void> {
+  async checkRevisionGap(targetRevision: number): Promise<void> {
     checkRevisionGap((await this.#get(this.store)).revision, targetRevision);
   }
 

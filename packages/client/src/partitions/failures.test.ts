@@ -28,8 +28,8 @@ async function twoClusters() {
   const connections = servers.map((server) => server.connect());
   const clients = connections.map(open);
   const store = await partitioned(clients);
-  const setFault = (faultOf: VirtualProcess['faultOf']): void => {
-    for (const connection of connections) connection.faultOf = faultOf;
+  const setFault = (faultOf: VirtualProcess['chooseFault']): void => {
+    for (const connection of connections) connection.chooseFault = faultOf;
   };
   return { servers, clients, store, setFault };
 }

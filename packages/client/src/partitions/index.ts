@@ -20,8 +20,8 @@ export async function partitioned(stores: readonly Store[]): Promise<Store> {
       'Keys are being moved to new clusters. Wait until `repartition` has finished. If it was interrupted, call it again.',
     );
   }
-  if (placement.placed < stores.length) {
-    const added = `The list has ${stores.length} clusters, but the keys are placed on ${placement.placed}`;
+  if (placement.placedCount < stores.length) {
+    const added = `The list has ${stores.length} clusters, but the keys are placed on ${placement.placedCount}`;
     throw misused(`${added}. Stop all programs that use them, and call \`repartition\` with the new list.`);
   }
   const store = new PartitionedStore(placement);

@@ -193,7 +193,8 @@ export class PartitionedStore implements Omit<Store, RoutedRecipe> {
     const first = this.#stores[0] as Store;
     for (let from = placementRevision + 1; !signal.aborted; await systemClock.sleep(RETRY_DELAY_MS, signal, true)) {
       try {
-        for await (const _ of first.watch(PARTITION_KEY, { from, signal, isBackground: true })) return this.#onRepartition();
+        for await (const _ of first.watch(PARTITION_KEY, { from, signal, isBackground: true }))
+          return this.#onRepartition();
       } catch {
         // After a compaction, the watch cannot tell whether there was a change.
       }

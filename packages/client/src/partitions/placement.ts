@@ -26,7 +26,7 @@ interface Partition {
 
 interface ClusterRecord<Store extends BasicStore> {
   readonly store: Store;
-  readonly found: GetResult;
+  readonly readResult: GetResult;
   readonly partition: Partition;
 }
 
@@ -34,7 +34,7 @@ export interface Placement<Store extends BasicStore> {
   /** The clusters in placement order, followed by those that have no keys yet. */
   readonly stores: readonly Store[];
   /** Number of clusters that may have keys. */
-  readonly placed: number;
+  readonly placedCount: number;
   /** During a repartition, the previous number of clusters. Otherwise null. */
   readonly before: number | null;
   /** The revision of the last change of the placement, on the first cluster. */
@@ -56,17 +56,17 @@ export async function readPlacement<Store extends BasicStore>(stores: readonly S
   const added = stores.filter((store) => !placed.includes(store));
   return {
     stores: [...placed, ...added],
-    placed: placed.length,
+    placedCount: placed.length,
     before: first.partition.before ?? null,
-    revision: first.found.entry?.revision ?? 0,
+    revision: first.readResult.entry?.revision ?? 0,
   };
 }
 
 /**
  * Adds the new clusters to the placement, and marks a repartition as in progress. `partitioned` fails until `endMove`.
  */
-export async function beginMove({ stores, placed, before }: Placement<BasicStore>): Promise<void> {
-  await writePlacement(await identifyAll(stores), { before: before ?? placed });
+export async function beginMove({ stores, placedCount, before }: Placement<BasicStore>): Promise<void> {
+  await writePlacement(await identifyAll(stores), { before: before ?? placedCount });
 }
 
 export async function endMove({ stores }: Placement<BasicStore>): Promise<void> {
@@ -107,24 +107,25 @@ async function identifyAll<Store extends BasicStore>(
 
 /** Gives the cluster an id if it has none. */
 async function identify<Store extends BasicStore>(store: Store): Promise<ClusterRecord<Store>> {
-  let found = await store.get(PARTITION_KEY);
-  if (found.entry === null) {
+  let readResult = await store.get(PARTITION_KEY);
+  if (readResult.entry === null) {
     const partition: Partition = { id: crypto.randomUUID() };
     await store.txn([key(PARTITION_KEY).isAbsent()], [put(PARTITION_KEY, JSON.stringify(partition))]);
-    found = await store.get(PARTITION_KEY);
+    readResult = await store.get(PARTITION_KEY);
   }
-  if (found.entry === null) throw misused(`Another client deleted the key ${PARTITION_KEY}. It must not be deleted.`);
-  return { store, found, partition: found.entry.json<Partition>() };
+  if (readResult.entry === null)
+    throw misused(`Another client deleted the key ${PARTITION_KEY}. It must not be deleted.`);
+  return { store, readResult, partition: readResult.entry.json<Partition>() };
 }
 
 /** Updates a cluster's placement record, unless another program has changed it since it was read. */
 async function write(
-  { store, found, partition }: ClusterRecord<BasicStore>,
+  { store, readResult, partition }: ClusterRecord<BasicStore>,
   change: Omit<Partition, 'id'>,
 ): Promise<void> {
   const value = JSON.stringify({ id: partition.id, ...change } satisfies Partition);
-  if (found.entry?.text === value) return;
-  await store.txn([key(PARTITION_KEY).unchangedSince(found)], [put(PARTITION_KEY, value)]);
+  if (readResult.entry?.text === value) return;
+  await store.txn([key(PARTITION_KEY).unchangedSince(readResult)], [put(PARTITION_KEY, value)]);
 }
 
 function missingClusterError(): ClientError {

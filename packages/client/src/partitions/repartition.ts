@@ -30,10 +30,10 @@ export async function repartition(
   try {
     const old = await readPlacement(stores);
     // Raise the revisions before changing the placement, because this step may be slow or fail.
-    await raiseNewClusterRevisions(context, old.stores, old.before ?? old.placed);
+    await raiseNewClusterRevisions(context, old.stores, old.before ?? old.placedCount);
     await beginMove(old);
     const placement = await readPlacement(stores);
-    if (placement.before === null || placement.placed < stores.length) throw placementChangedError();
+    if (placement.before === null || placement.placedCount < stores.length) throw placementChangedError();
     await raiseNewClusterRevisions(context, placement.stores, placement.before);
     let moved = 0;
     // Repeat until nothing moves, because a program may have kept writing until it noticed the move.

@@ -65,6 +65,9 @@ test('rejects a store with more keys below `queues/` than it can search, instead
   await store.put('queues/other', '');
   const rangeResult = await store.range({ prefix: 'queues/other' });
   const result = await store.txn([], []);
-  const endless: Store['txn'] = async (_, reads) => ({ ...result, read: reads.map(() => ({ ...rangeResult, count: 2 })) });
+  const endless: Store['txn'] = async (_, reads) => ({
+    ...result,
+    read: reads.map(() => ({ ...rangeResult, count: 2 })),
+  });
   await expect(queueMetrics({ ...store, txn: endless })()).rejects.toMatchObject({ code: 'TooLarge' });
 });

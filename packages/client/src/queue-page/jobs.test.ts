@@ -1,20 +1,20 @@
-import { openInThePast } from '@polder/test-support/contracts/management-contract';
+import { openStoreWithClockBehind } from '@polder/test-support/contracts/management-contract';
 import { addressIn, press, servers, textOf } from '@polder/test-support/contracts/page-contract';
 import { work } from '@polder/test-support/contracts/queue-contract';
 import { type Scene, testsOn } from '@polder/test-support/contracts/world';
 import { expect } from 'vitest';
 import type { Store } from '../store/types.ts';
-import { memberWorld } from '../testing/worlds.ts';
+import { createMemberWorld } from '../testing/worlds.ts';
 import { queuePage } from './index.ts';
 
 const HOUR_MS = 3_600_000;
 const serve = servers();
-const test = testsOn(memberWorld);
+const test = testsOn(createMemberWorld);
 const allowAll = { allow: () => true };
 
 /** Adds jobs to the queue `mail`, and dead-letters them with a failure time of `agoMs` ago. */
 async function addFailedJobs(context: Scene, ids: readonly string[], agoMs = 0): Promise<Store> {
-  const store = await openInThePast(context, agoMs);
+  const store = await openStoreWithClockBehind(context, agoMs);
   const queue = store.queue('mail');
   const total = (await queue.failed()).length + ids.length;
   await queue.addAll(ids.map((id) => ({ id, value: 1 })));
@@ -80,7 +80,7 @@ test('finds a job by its id, and follows it through retry and cancellation', asy
 });
 
 test('shows how long a job has run, in the list and by its id', async (context) => {
-  const store = await openInThePast(context, 3.5 * HOUR_MS);
+  const store = await openStoreWithClockBehind(context, 3.5 * HOUR_MS);
   await store.queue('mail').add(1, { id: 'slow' });
   const send = await serve(queuePage(store, allowAll));
   const texts: string[] = [];

@@ -18,13 +18,13 @@ const GAUGES: readonly (readonly [name: string, help: string, of: (queue: Counte
     ({ waiting }) => waiting,
   ],
   ['running_jobs', 'Jobs that workers have claimed.', ({ running }) => running],
-  ['failed_jobs', 'Jobs that have failed for good, until somebody retries or discards them.', ({ failed }) => failed],
+  ['failed_jobs', 'Dead-lettered jobs that have not been retried or discarded.', ({ failed }) => failed],
   [
     'oldest_ready_job_age_seconds',
     'How long the oldest job that a worker could claim has been ready; 0 without such a job.',
     ({ readyForMs }) => Math.round(readyForMs ?? 0) / 1_000,
   ],
-  ['workers', 'Workers that run.', ({ workers }) => workers],
+  ['workers', 'Running workers.', ({ workers }) => workers],
   ['paused', '1 while the queue is paused, otherwise 0.', ({ isPaused }) => Number(isPaused)],
 ];
 

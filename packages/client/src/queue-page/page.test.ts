@@ -5,10 +5,10 @@ import fastify from 'fastify';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import type { Store } from '../store/types.ts';
 import { ClientError } from '../support/error.ts';
-import { memberWorld } from '../testing/worlds.ts';
+import { createMemberWorld } from '../testing/worlds.ts';
 import { type QueuePageOptions, queuePage } from './index.ts';
 
-pageContract('a member in this process', memberWorld);
+pageContract('a member in this process', createMemberWorld);
 
 const serve = servers();
 const allow = (): boolean => true;
@@ -16,7 +16,7 @@ let scene: Scene;
 let store: Store;
 
 beforeAll(async () => {
-  scene = new Scene(await memberWorld());
+  scene = new Scene(await createMemberWorld());
   store = await scene.open();
   await store.queue('mail').add('a private letter');
 });

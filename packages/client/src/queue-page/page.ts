@@ -17,10 +17,10 @@ import {
   type FoundJob,
   type Jobs,
   LISTS,
-  renderQueue,
   type Route,
   renderError,
   renderOverview,
+  renderQueue,
 } from './views.ts';
 
 /** An access level: `look` allows viewing queues, jobs and errors, and `change` allows the actions. */

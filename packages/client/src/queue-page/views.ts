@@ -168,7 +168,9 @@ function renderSearchForm({ queue, list, job }: Route): Html {
 function renderBulkButtons({ queue, list }: Route): Html {
   const route = { queue, list, from: '', job: '' };
   const retry = renderButton(route, 'retry-all', 'Retry all failed jobs');
-  const expire = Object.entries(AGES).map(([age, label]) => renderButton(route, 'expire', `Older than ${label}`, { age }));
+  const expire = Object.entries(AGES).map(([age, label]) =>
+    renderButton(route, 'expire', `Older than ${label}`, { age }),
+  );
   const discard = renderButton(route, 'discard-all', 'Discard all failed jobs');
   return html`<div class="buttons">
 ${renderConfirmation('Retry all', 'Every failed job of this queue runs again, also those on other pages.', retry)}
@@ -214,7 +216,10 @@ function renderWaitingJob(job: ListedJob<'waiting'>, route: Route | null): Html 
 }
 
 function renderRunningJob(job: ListedJob<'running'>): Html {
-  const facts = [renderPastTime(job.startedMs, (elapsed) => `running for ${elapsed}`) || 'running', `attempt ${job.attempt}`];
+  const facts = [
+    renderPastTime(job.startedMs, (elapsed) => `running for ${elapsed}`) || 'running',
+    `attempt ${job.attempt}`,
+  ];
   return renderJob(job, facts, job.progress !== undefined && renderJobProgress(job.progress), null);
 }
 

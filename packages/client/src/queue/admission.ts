@@ -10,7 +10,7 @@ import { FolderCursor, readPages } from './cursor.ts';
 import { parseEntry, putEntry, putMoved } from './entries.ts';
 import { parseSlotsInUse, putSlotsInUse, putWakeUp, type WakeUp } from './groups.ts';
 import type { QueueKeys } from './keys.ts';
-import { type SortKeyGenerator, parseTimestamp } from './sort-keys.ts';
+import { parseTimestamp, type SortKeyGenerator } from './sort-keys.ts';
 import { chunk, isEmpty, isUnchanged, pack, when } from './transactions.ts';
 
 /** Maximum jobs that one transaction admits, per group and in total. The rest are admitted after a further wake-up. */
@@ -109,7 +109,11 @@ export class Admission {
         isAdmitted: true as const,
       };
       conditions.push(isUnchanged(stored.key, stored));
-      operations.push(del(stored.key), putEntry(keys.lane(entry.priority), admittedEntry), putMoved(keys, admittedEntry));
+      operations.push(
+        del(stored.key),
+        putEntry(keys.lane(entry.priority), admittedEntry),
+        putMoved(keys, admittedEntry),
+      );
       inUse++;
     }
     if (isDrained) {

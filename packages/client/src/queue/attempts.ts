@@ -67,7 +67,7 @@ export class Attempts<T> {
    * Whether the claim itself may record the job as started. It may not if jobs get only one attempt: after a worker
    * crash, the job would be dead-lettered even if it never started (Q3).
    */
-  mayAnnounce({ isSuspect }: JobEntry): boolean {
+  mayRecordStartWithClaim({ isSuspect }: JobEntry): boolean {
     return this.#maxAttempts > 1 || isSuspect === true;
   }
 
@@ -201,7 +201,8 @@ export class Attempts<T> {
       const customDelay = this.#retry?.(error, attempt);
       // An async callback is invalid, but its rejection must not crash the process.
       Promise.resolve(customDelay).catch(() => undefined);
-      if (customDelay !== undefined) return customDelay === null ? null : milliseconds(customDelay, 'What the option retry of work returns');
+      if (customDelay !== undefined)
+        return customDelay === null ? null : milliseconds(customDelay, 'What the option retry of work returns');
     } catch (callbackError) {
       warnCallbackFailed('retry of work', callbackError);
     }

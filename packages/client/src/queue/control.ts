@@ -130,20 +130,20 @@ export class QueueControl<T> implements Omit<Queue<T>, 'add' | 'addAll' | 'work'
 
   async retry(id: string): Promise<boolean> {
     checkName(id, 'A job');
-    return this.#failedJobs.change('retry', id);
+    return this.#failedJobs.applyAction('retry', id);
   }
 
   async discard(id: string): Promise<boolean> {
     checkName(id, 'A job');
-    return this.#failedJobs.change('discard', id);
+    return this.#failedJobs.applyAction('discard', id);
   }
 
   retryAll(options: BulkOptions = {}): Promise<number> {
-    return this.#failedJobs.changeAll('retry', options);
+    return this.#failedJobs.applyActionToAll('retry', options);
   }
 
   discardAll(options: BulkOptions = {}): Promise<number> {
-    return this.#failedJobs.changeAll('discard', options);
+    return this.#failedJobs.applyActionToAll('discard', options);
   }
 
   /**

@@ -4,7 +4,7 @@ import type { RecipeContext } from '../recipes/shared/context.ts';
 import type { Operation } from '../store/operations.ts';
 import type { RangeResult } from '../store/types.ts';
 import { folderEnd } from './keys.ts';
-import { formatTime, extractSortKey, parseTimestamp } from './sort-keys.ts';
+import { extractSortKey, formatTime, parseTimestamp } from './sort-keys.ts';
 import { getSome, readAtomically } from './transactions.ts';
 
 /** A folder with more keys than this is *deep*: the store is slow to count it. */

@@ -61,7 +61,7 @@ export class Dispatcher<T> {
     this.#rounds = new Rounds(scope);
   }
 
-  onEnded(ack: Ack): void {
+  onJobEnded(ack: Ack): void {
     // Ignore jobs that were claimed under an earlier registration, because the rescuer requeues them.
     if (ack.claim.list.registration === this.#scope.registration) {
       if (this.#acks.push(ack) === 1) this.#ackAtMs = this.#scope.context.clock.monotonicMs() + ACK_DELAY_MS;
@@ -83,7 +83,7 @@ export class Dispatcher<T> {
     try {
       while (!registration.isLost) {
         if (signal.aborted || registration.isPaused || this.#slots.releaseInMs <= 0) this.#slots.releasePrefetched();
-        if (signal.aborted && this.#slots.isIdle && this.#acks.length === 0 && !this.#rounds.hasGarbage) return;
+        if (signal.aborted && this.#slots.isIdle && this.#acks.length === 0 && !this.#rounds.hasEmptyLists) return;
         const candidates = await this.#choose();
         if (candidates.length === 0) this.#permits?.settle(0);
         const writeInMs = this.#writeInMs();
@@ -102,7 +102,7 @@ export class Dispatcher<T> {
 
   #writeInMs(): number {
     const { context, signal } = this.#scope;
-    if (this.#rounds.hasGarbage || (signal.aborted && !this.#rounds.hasReportedStop)) return 0;
+    if (this.#rounds.hasEmptyLists || (signal.aborted && !this.#rounds.hasReportedStop)) return 0;
     if (this.#acks.length === 0) return this.#slots.recordInMs;
     return this.#slots.hasPrefetched
       ? Math.min(this.#slots.recordInMs, this.#ackAtMs - context.clock.monotonicMs())
@@ -111,8 +111,8 @@ export class Dispatcher<T> {
 
   #computeDemand(): Demand {
     const { registration, signal } = this.#scope;
-    if (signal.aborted || !registration.isKnown || registration.isPaused) return { free: 0, total: 0 };
-    const { free, total } = this.#slots.demand(this.#permits === null ? this.#roundMs : null);
+    if (signal.aborted || !registration.isRegistryLoaded || registration.isPaused) return { free: 0, total: 0 };
+    const { free, total } = this.#slots.computeDemand(this.#permits === null ? this.#roundMs : null);
     const scaledTotal = Math.ceil(total * this.#batchScale);
     return { free: Math.min(free, scaledTotal), total: scaledTotal };
   }
@@ -131,7 +131,7 @@ export class Dispatcher<T> {
     const wantedCount = this.#computeDemand().total;
     if (wantedCount === 0) return [];
     try {
-      await this.#refresh(wantedCount + this.#slots.endingWithin(this.#roundMs));
+      await this.#refresh(wantedCount + this.#slots.countEndingWithin(this.#roundMs));
       await this.#legacy.convert(wantedCount);
     } catch (error) {
       if (!signal.aborted) throw error;
@@ -143,7 +143,7 @@ export class Dispatcher<T> {
     if (chosen.length === 0) this.alarm.ringIn(this.#index.isLive ? retryInMs : Math.min(retryInMs, POLL_MS));
     return chosen.slice(0, this.#permits?.acquire(chosen.length, this.alarm.ring)).map((candidate, index) => ({
       ...candidate,
-      isAnnounced: index < demand.free && this.#attempts.mayAnnounce(candidate.entry),
+      isAnnounced: index < demand.free && this.#attempts.mayRecordStartWithClaim(candidate.entry),
     }));
   }
 
@@ -153,9 +153,15 @@ export class Dispatcher<T> {
     const nowMs = context.clock.monotonicMs();
     const { needsQuarantine } = this.#attempts;
     const state = { held: this.#slots.held, hasFreeSlot: demand.free > 0, rank, nowMs, needsQuarantine };
-    const quarantine = applyQuarantine(this.#legacy.beforeUnconverted(this.#index.lanes()), state);
-    if (quarantine.alone !== undefined) return { chosen: [quarantine.alone], retryInMs: 0 };
-    const selectionContext = { rank, size, isLive: this.#index.isLive, nowMs, claimMs: MIN_CLAIM_MS + 2 * this.#roundMs };
+    const quarantine = applyQuarantine(this.#legacy.filterBeforeUnconverted(this.#index.lanes()), state);
+    if (quarantine.exclusiveJob !== undefined) return { chosen: [quarantine.exclusiveJob], retryInMs: 0 };
+    const selectionContext = {
+      rank,
+      size,
+      isLive: this.#index.isLive,
+      nowMs,
+      claimMs: MIN_CLAIM_MS + 2 * this.#roundMs,
+    };
     const { chosen, retryInMs } = select(quarantine.lanes, demand, selectionContext);
     return { chosen, retryInMs: Math.min(retryInMs, quarantine.retryInMs) };
   }
@@ -178,7 +184,7 @@ export class Dispatcher<T> {
       const areJobsShort = claims.length > 0 && this.#slots.canRunWithin(claims.length, this.#roundMs);
       const [jobs] = await Promise.all([this.#rounds.load(claims), areJobsShort && this.#refresh(candidates.length)]);
       for (const [index, claim] of claims.entries())
-        if (jobs[index] === null) this.onEnded({ claim, outcome: { type: 'remove' } });
+        if (jobs[index] === null) this.onJobEnded({ claim, outcome: { type: 'remove' } });
       this.#start(jobs.filter((job) => job !== null));
     } catch (error) {
       const isTooLarge = error instanceof ClientError && error.code === 'TooLarge';
@@ -190,7 +196,7 @@ export class Dispatcher<T> {
 
   #start(jobs: readonly ClaimedJob[]): void {
     if (this.#permits?.isExpired === true) {
-      for (const claim of jobs) this.onEnded({ claim, outcome: { type: 'requeue', next: claim.entry } });
+      for (const claim of jobs) this.onJobEnded({ claim, outcome: { type: 'requeue', next: claim.entry } });
       this.#permits.settle(0);
       return;
     }

@@ -4,7 +4,7 @@ import { MAX_ERROR_LENGTH } from '../recipes/shared/error-text.ts';
 import { type Condition, del, key, type Operation, put } from '../store/operations.ts';
 import type { Entry, Priority } from '../store/types.ts';
 import type { QueueKeys } from './keys.ts';
-import { parseDueMs, extractSortKey, parseTimestamp } from './sort-keys.ts';
+import { extractSortKey, parseDueMs, parseTimestamp } from './sort-keys.ts';
 
 /** Longer ids and keys are hashed, so that their size cannot make a worker's transaction too large (Q10). */
 const MAX_NAME_LENGTH = 512;

@@ -49,14 +49,14 @@ export class FailedJobs {
   }
 
   /** Resolves with false if no such job has failed. */
-  async change(action: Action, id: string): Promise<boolean> {
+  async applyAction(action: Action, id: string): Promise<boolean> {
     let changedCount = 0;
     for (const stored of await this.#readAll(id)) changedCount += await this.#commit(action, [stored], undefined);
     return changedCount > 0;
   }
 
   /** Applies the action to the jobs that had failed before the call, oldest first. Resolves with their number. */
-  async changeAll(action: Action, options: BulkOptions): Promise<number> {
+  async applyActionToAll(action: Action, options: BulkOptions): Promise<number> {
     const call = `${action}All`;
     checkOptions(call, options, ['signal'], { olderThan: (value, name) => void milliseconds(value as number, name) });
     const { store, clock } = this.#context;
@@ -104,7 +104,9 @@ export class FailedJobs {
       [],
       { signal },
     );
-    return read.flatMap(({ entries }, index) => entries.filter(({ revision }) => revision === listedEntries[index]?.revision));
+    return read.flatMap(({ entries }, index) =>
+      entries.filter(({ revision }) => revision === listedEntries[index]?.revision),
+    );
   }
 
   /** Resolves with the number of jobs changed. Jobs that were modified concurrently are skipped. */

@@ -59,11 +59,17 @@ export function joinGroup(keys: QueueKeys, sortKeys: SortKeyGenerator, entries: 
   const isLegacy: Comparison = { ...(slots.is(SLOTS_PREFIX) as Comparison), result: 'less' };
   // If other jobs are waiting, either no slot is free or an admission is already pending.
   const mayHaveRoom = (first.limit ?? 1) > 1 ? [hasNoBacklog] : [hasNoBacklog, isLegacy];
-  const admitOperations = [putSlotsInUse(keys, group, 1), putEntry(keys.lane(first.priority), { ...first, isAdmitted: true })];
+  const admitOperations = [
+    putSlotsInUse(keys, group, 1),
+    putEntry(keys.lane(first.priority), { ...first, isAdmitted: true }),
+  ];
   if (others.length > 0) admitOperations.push(markBacklogged);
   if ((others[0]?.limit ?? 1) > 1) admitOperations.push(wakeUp);
   const appendOperations = [putEntry(backlog, first), markBacklogged, when(mayHaveRoom, [wakeUp])];
-  return [when([slots.isAbsent(), hasNoBacklog], admitOperations, appendOperations), ...others.map((entry) => putEntry(backlog, entry))];
+  return [
+    when([slots.isAbsent(), hasNoBacklog], admitOperations, appendOperations),
+    ...others.map((entry) => putEntry(backlog, entry)),
+  ];
 }
 
 /** Releases a job's group slot without reading the group. It leaves a wake-up for the scheduler. */

@@ -64,7 +64,9 @@ test.each([0, 1])('keyed jobs run while worker %i stops and finishes a long job'
   // The worker with the lowest lease id admits grouped jobs. Repeat, so that it is sometimes the stopping worker.
   for (let round = 0; round < 8; round++) {
     const stopOther = new AbortController();
-    void stores[1 - stoppingIndex]?.queue<string>('a').work(({ value }) => void started.push(value), { signal: stopOther.signal });
+    void stores[1 - stoppingIndex]
+      ?.queue<string>('a')
+      .work(({ value }) => void started.push(value), { signal: stopOther.signal });
     await clock.sleep(SECOND);
     stop.abort();
     await queue.add('keyed', { key: 'ann' });
@@ -169,7 +171,9 @@ test.each([2, 3, 10, 100])(
     const revisionBefore = server.revision;
     expect(await queue.addAll(jobs())).toBe(2_000);
     expect(server.revision - revisionBefore).toBeLessThan(40);
-    const listedValues = (await queue.waiting({ limit: 2_000 })).filter(({ key }) => key === '1').map(({ value }) => value);
+    const listedValues = (await queue.waiting({ limit: 2_000 }))
+      .filter(({ key }) => key === '1')
+      .map(({ value }) => value);
     expect(listedValues).toEqual(listedValues.toSorted((a, b) => a - b));
   },
 );

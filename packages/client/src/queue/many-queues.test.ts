@@ -22,7 +22,9 @@ test('the workers of many queues register a few at a time, and one that is still
   };
   const stopControllers = queues.map(() => new AbortController());
   const completedValues = new Set<unknown>();
-  const workers = queues.map((queue, index) => queue.work(({ value }) => completedValues.add(value), { signal: stopControllers[index]?.signal }));
+  const workers = queues.map((queue, index) =>
+    queue.work(({ value }) => completedValues.add(value), { signal: stopControllers[index]?.signal }),
+  );
   await expect.poll(() => grants).toBeGreaterThan(0);
   stopControllers.at(-1)?.abort();
   await workers.at(-1);

@@ -48,7 +48,9 @@ function isLegacy(job: QueuedJob, legacyUse: LegacyUse): boolean {
  * layout must use the second legacy layout instead.
  */
 export function layoutConditions(jobs: readonly QueuedJob[], legacyUse: LegacyUse): Condition[] {
-  const probes = new Map(jobs.filter((job) => !isLegacy(job, legacyUse)).flatMap((job) => layoutProbes(job).slice(0, 2)));
+  const probes = new Map(
+    jobs.filter((job) => !isLegacy(job, legacyUse)).flatMap((job) => layoutProbes(job).slice(0, 2)),
+  );
   return [...probes].filter(([name]) => !legacyUse.has(name)).map(([, keyOrSpan]) => isEmpty(keyOrSpan));
 }
 
@@ -94,6 +96,8 @@ export function storeJobs(sortKeys: SortKeyGenerator, jobs: readonly QueuedJob[]
 export function enqueue(keys: QueueKeys, sortKeys: SortKeyGenerator, entries: readonly JobEntry[]): Operation[] {
   const groups = Map.groupBy(entries, ({ group, sortKey }) => (parseDueMs(sortKey) > 0 ? undefined : group));
   return [...groups].flatMap(([group, groupEntries]) =>
-    group === undefined ? groupEntries.map((entry) => putWaiting(keys, entry)) : joinGroup(keys, sortKeys, groupEntries),
+    group === undefined
+      ? groupEntries.map((entry) => putWaiting(keys, entry))
+      : joinGroup(keys, sortKeys, groupEntries),
   );
 }

@@ -31,7 +31,9 @@ export async function findExpedited({ context, keys, signal }: WorkerScope, nowM
   let from = keys.delayed;
   for (let pages = 0; pages < MAX_PAGES; pages++) {
     const span = { from, to };
-    const page = await retryUntilAnswered(context, signal, () => context.store.range(span, { signal, limit: PAGE_SIZE }));
+    const page = await retryUntilAnswered(context, signal, () =>
+      context.store.range(span, { signal, limit: PAGE_SIZE }),
+    );
     for (const stored of page.entries) {
       const entry = parseEntry(stored);
       const group = groupToJoin(entry);

@@ -51,7 +51,7 @@ interface PendingAdd {
 /** The jobs that were added to one attempt of `transact`. */
 interface TransactionAdds {
   readonly jobs: QueuedJob[];
-  readonly probed: Set<string>;
+  readonly probedNames: Set<string>;
   readonly legacyUse: Set<string>;
 }
 
@@ -91,15 +91,19 @@ export class Producer {
   }
 
   /** Like `add`, as part of a transaction. */
-  async addInTransaction(transaction: Transaction, { idKey, ...job }: AddRequest, signal: AbortSignal): Promise<boolean> {
-    const adds = this.#transactions.get(transaction) ?? { jobs: [], probed: new Set(), legacyUse: new Set() };
+  async addInTransaction(
+    transaction: Transaction,
+    { idKey, ...job }: AddRequest,
+    signal: AbortSignal,
+  ): Promise<boolean> {
+    const adds = this.#transactions.get(transaction) ?? { jobs: [], probedNames: new Set(), legacyUse: new Set() };
     this.#transactions.set(transaction, adds);
     if (idKey !== null && (await transaction.get(idKey)) !== null) return false;
     const lease = idKey === null ? undefined : await this.#idLease.get(signal);
     const probes = layoutProbes(job).map(([name]) => name);
-    if (!probes.every((name) => adds.probed.has(name))) {
+    if (!probes.every((name) => adds.probedNames.has(name))) {
       for (const name of await this.#readLegacyUse([job], signal)) adds.legacyUse.add(name);
-      for (const name of probes) adds.probed.add(name);
+      for (const name of probes) adds.probedNames.add(name);
     }
     if (idKey !== null) {
       // A concurrent add in the same transaction may have added this id meanwhile.
@@ -185,7 +189,8 @@ export class Producer {
       }
       comparedKeys.add(job.keys.root).add(job.idKey).add(group);
       bytes += job.json.length + 4 * (job.id.length + (job.key?.length ?? 0) + job.keys.root.length);
-      const isFull = batch.size === MAX_BATCH_JOBS || comparedKeys.size > MAX_BATCH_CONDITIONS || bytes > MAX_BATCH_BYTES;
+      const isFull =
+        batch.size === MAX_BATCH_JOBS || comparedKeys.size > MAX_BATCH_CONDITIONS || bytes > MAX_BATCH_BYTES;
       if (isFull && batch.size > 0) break;
       batch.add(pending);
     }
@@ -259,7 +264,9 @@ export class Producer {
     const [first] = batch as readonly [AddRequest];
     const soleIdKey = batch.length === 1 && replacement === undefined ? first.idKey : null;
     const markerKey = soleIdKey ?? `${first.keys.adds}${this.#sortKeys.nextSuffix()}`;
-    const guardKeys = [...new Set([markerKey, ...(replacement === undefined ? batch.flatMap(({ idKey }) => idKey ?? []) : [])])];
+    const guardKeys = [
+      ...new Set([markerKey, ...(replacement === undefined ? batch.flatMap(({ idKey }) => idKey ?? []) : [])]),
+    ];
     const conditions = [...guardKeys.map((name) => key(name).isAbsent()), ...(replacement?.conditions ?? [])];
     let legacyUse: LegacyUse = new Set();
     for (;;) {
@@ -268,7 +275,8 @@ export class Producer {
         const lease = await this.#idLease.get(signal);
         for (const { idKey, sortKey } of batch) if (idKey !== null) operations.push(put(idKey, sortKey, { lease }));
       }
-      if (soleIdKey === null) operations.push(put(markerKey, first.sortKey, { lease: await this.#addLease.get(signal) }));
+      if (soleIdKey === null)
+        operations.push(put(markerKey, first.sortKey, { lease: await this.#addLease.get(signal) }));
       // etcd checks its quota only if a transaction has a top-level put, so the last operation, a put, is not nested.
       const success = [...pack(operations.slice(0, -1)), ...operations.slice(-1)];
       const allConditions = [...conditions, ...layoutConditions(batch, legacyUse)];

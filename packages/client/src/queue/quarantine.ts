@@ -22,8 +22,8 @@ export interface QuarantineState {
 
 export interface QuarantineDecision {
   /** The quarantined job to claim now and run alone. */
-  readonly alone?: Candidate;
-  /** The candidates to select from if `alone` is not set. */
+  readonly exclusiveJob?: Candidate;
+  /** The candidates to select from if `exclusiveJob` is not set. */
   readonly lanes: Lanes;
   /** Time until the decision may change. */
   readonly retryInMs: number;
@@ -37,10 +37,11 @@ export function applyQuarantine(
   const isExcluded = held.some(needsQuarantine) ? hasCrashed : needsQuarantine;
   const allowedLanes = lanes.map((lane) => lane.filter(({ entry }) => !isExcluded(entry)));
   const quarantinedJob = lanes.find((lane) => lane.length > 0)?.find(({ entry }) => needsQuarantine(entry));
-  if (quarantinedJob === undefined || held.some(hasCrashed)) return { lanes: allowedLanes, retryInMs: Number.POSITIVE_INFINITY };
+  if (quarantinedJob === undefined || held.some(hasCrashed))
+    return { lanes: allowedLanes, retryInMs: Number.POSITIVE_INFINITY };
   // The worker of rank 0 drains its jobs to make room. The others wait longer, and take over if it cannot claim the
   // job.
   const waitMs = held.length === 0 ? 0 : quarantinedJob.seenMs + (rank === 0 ? 1 : 2) * QUARANTINE_MS - nowMs;
   if (waitMs > 0) return { lanes: rank === 0 ? [] : allowedLanes, retryInMs: waitMs };
-  return { ...(hasFreeSlot ? { alone: quarantinedJob } : {}), lanes: [], retryInMs: Number.POSITIVE_INFINITY };
+  return { ...(hasFreeSlot ? { exclusiveJob: quarantinedJob } : {}), lanes: [], retryInMs: Number.POSITIVE_INFINITY };
 }

@@ -151,7 +151,11 @@ class StoredQueue<T> implements Queue<T> {
         if (options.signal?.aborted === true) throw abortError(options.signal);
         // Replacements are not batched, so a replacement with a key is sent alone to preserve the order of its group.
         const maxInFlight =
-          jobOptions.replace !== true ? MAX_ADDS_IN_FLIGHT : jobOptions.key === undefined ? MAX_REPLACEMENTS_IN_FLIGHT : 1;
+          jobOptions.replace !== true
+            ? MAX_ADDS_IN_FLIGHT
+            : jobOptions.key === undefined
+              ? MAX_REPLACEMENTS_IN_FLIGHT
+              : 1;
         while (pendingAdds.length >= maxInFlight) await awaitOldestAdd();
         const json = toJson(value);
         lengthInFlight += json.length;

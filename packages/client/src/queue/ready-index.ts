@@ -73,7 +73,9 @@ export class ReadyIndex {
     const sortedCandidates = [...this.#candidates.values()].sort((a, b) => (a.key < b.key ? -1 : 1));
     const firstIncompleteLane = this.#lanes.findIndex(({ hasMore }) => hasMore);
     const previous = firstIncompleteLane < 0 ? PRIORITIES : PRIORITIES.slice(0, firstIncompleteLane + 1);
-    return previous.map((priority) => sortedCandidates.filter(({ entry }) => (entry.priority ?? 'normal') === priority));
+    return previous.map((priority) =>
+      sortedCandidates.filter(({ entry }) => (entry.priority ?? 'normal') === priority),
+    );
   }
 
   /** Ensures that the view is fresh, and holds about `size` entries if that many jobs are ready. */

@@ -85,7 +85,7 @@ export class Registration {
   }
 
   /** Whether the registry has been read. */
-  get isKnown(): boolean {
+  get isRegistryLoaded(): boolean {
     return this.#state.size > 0;
   }
 

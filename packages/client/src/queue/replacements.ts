@@ -35,7 +35,12 @@ export class Replacements {
     const names = [job.idKey, groupKey(job)].filter((name) => name !== null);
     const earlierCalls = names.map((name) => this.#lastCalls.get(name));
     const [lastCall] = earlierCalls;
-    if (mayCoalesce && lastCall?.isOpen === true && lastCall.job.key === job.key && earlierCalls.every((other) => other === lastCall)) {
+    if (
+      mayCoalesce &&
+      lastCall?.isOpen === true &&
+      lastCall.job.key === job.key &&
+      earlierCalls.every((other) => other === lastCall)
+    ) {
       lastCall.job = job;
       await lastCall.isNew;
       return false;

@@ -4,7 +4,7 @@ import { retryUntilAnswered } from '../recipes/shared/context.ts';
 import { createdAt, del, key, type Operation, unchangedSince } from '../store/operations.ts';
 import type { Entry, RangeResult } from '../store/types.ts';
 import type { Alarm } from './alarm.ts';
-import { parseOpenClaims, requeue, parseWorkerName } from './claims.ts';
+import { parseOpenClaims, parseWorkerName, requeue } from './claims.ts';
 import { startDuty, type WorkerScope } from './duty.ts';
 import { requeueLegacyClaims } from './legacy/rescue.ts';
 import { chunk, getSome, pack, readAtomically } from './transactions.ts';

@@ -22,7 +22,7 @@ export interface ClaimList {
   readonly createRevision: number;
   readonly registration: Registration;
   /** Number of the list's jobs that are not acked yet. */
-  open: number;
+  unackedCount: number;
 }
 
 export interface Claim extends ListedJob {
@@ -90,18 +90,18 @@ export class Rounds {
     }
     const [stored, ...markers] = createdEntries;
     this.#hasReportedStop ||= isStopping;
-    for (const { claim } of acks) claim.list.open--;
+    for (const { claim } of acks) claim.list.unackedCount--;
     if (stored === undefined) return [];
     const missedMarkers = new Set(markers.map((marker) => marker.key));
-    const open = candidates.length - missedMarkers.size;
-    const list: ClaimList = { key: listKey, createRevision: stored.createRevision, registration, open };
-    if (open === 0) this.#emptyLists.push(listKey);
+    const unackedCount = candidates.length - missedMarkers.size;
+    const list: ClaimList = { key: listKey, createRevision: stored.createRevision, registration, unackedCount };
+    if (unackedCount === 0) this.#emptyLists.push(listKey);
     return candidates
       .map(({ entry, isAnnounced }, position) => ({ list, position, entry, isAnnounced }))
       .filter(({ position }) => !missedMarkers.has(markerKey(listKey, position)));
   }
 
-  get hasGarbage(): boolean {
+  get hasEmptyLists(): boolean {
     return this.#emptyLists.length > 0;
   }
 
@@ -109,7 +109,10 @@ export class Rounds {
   async load(claims: readonly Claim[]): Promise<readonly (ClaimedJob | null)[]> {
     const { context, keys, registration } = this.#scope;
     const signal = registration.held.leaseLost;
-    const readAll = async (folder: string, subset: readonly Claim[]): Promise<ReadonlyMap<Claim, Entry | undefined>> => {
+    const readAll = async (
+      folder: string,
+      subset: readonly Claim[],
+    ): Promise<ReadonlyMap<Claim, Entry | undefined>> => {
       if (subset.length === 0) return new Map();
       const reads = subset.map(({ entry }) => get(`${folder}${entry.job}`));
       const read = await readAtomically(context, signal, reads);
@@ -158,7 +161,10 @@ export class Rounds {
     const unusedKeys = new Set(failed.filter((_, index) => read[index]?.count === 0).map((each) => each.key));
     const conditions = [...unusedKeys].map((name) => key(name).isAbsent());
     const operations = failed.map(({ claim, key: name, record }) =>
-      when([exists(keys, claim.entry)], [put(unusedKeys.delete(name) ? name : `${name}#${sortKeys.nextSuffix()}`, record)]),
+      when(
+        [exists(keys, claim.entry)],
+        [put(unusedKeys.delete(name) ? name : `${name}#${sortKeys.nextSuffix()}`, record)],
+      ),
     );
     return { conditions, operations };
   }
@@ -168,7 +174,7 @@ export class Rounds {
     const operations = this.#emptyLists.map((prefix) => del({ prefix }));
     const released: WakeUp[] = [];
     for (const [list, listAcks] of Map.groupBy(acks, ({ claim }) => claim.list)) {
-      const isLast = listAcks.length === list.open;
+      const isLast = listAcks.length === list.unackedCount;
       if (isLast) operations.push(del({ prefix: list.key }));
       for (const { claim, outcome } of listAcks) {
         const { entry, position } = claim;
@@ -220,7 +226,8 @@ export class Rounds {
         this.#emptyLists.length = 0;
         return read.slice(succeeded ? 0 : 2).flatMap(({ entries }) => entries);
       }
-      if (roundEntry?.text === String(this.#roundNumber) && registrationEntry?.createRevision === held.token) return null;
+      if (roundEntry?.text === String(this.#roundNumber) && registrationEntry?.createRevision === held.token)
+        return null;
     } catch (error) {
       if (!(error instanceof ClientError && error.code === 'LeaseLost')) throw error;
     }

@@ -11,7 +11,7 @@ import { startDuty, type WorkerScope, watchPuts } from './duty.ts';
 import { parseEntry, parseObject, putEntry } from './entries.ts';
 import { joinGroup, MAX_GROUP_LIMIT, type WakeUp } from './groups.ts';
 import { findExpedited, groupToJoin } from './overdue.ts';
-import { parseDueMs, extractSortKey } from './sort-keys.ts';
+import { extractSortKey, parseDueMs } from './sort-keys.ts';
 import { chunk, isUnchanged, pack } from './transactions.ts';
 
 /** Maximum delayed jobs per transaction. Each is a condition, and nesting needs the rest of the 128 operations. */
@@ -80,7 +80,8 @@ class Scheduler {
     const expeditedJobs = await findExpedited(this.#scope, clock.wallMs());
     const pauseMs = Math.max(MIN_SCAN_PAUSE_MS, 2 * (clock.monotonicMs() - startedMs));
     // Stop at a conflict, or later jobs could overtake an earlier job of their group.
-    for (const batch of chunk(expeditedJobs, MAX_DELAYED)) if (!(await this.#consume(batch, this.#promote(batch)))) break;
+    for (const batch of chunk(expeditedJobs, MAX_DELAYED))
+      if (!(await this.#consume(batch, this.#promote(batch)))) break;
     this.#nextScanMs = clock.monotonicMs() + pauseMs;
   }
 
@@ -107,7 +108,8 @@ class Scheduler {
     const { context, signal } = this.#scope;
     const conditions = triggerEntries.map((entry) => isUnchanged(entry.key, entry));
     const allOperations = pack([...triggerEntries.map((entry) => del(entry.key)), ...operations]);
-    return (await retryUntilAnswered(context, signal, (limits) => context.store.txn(conditions, allOperations, [], limits)))
-      .succeeded;
+    return (
+      await retryUntilAnswered(context, signal, (limits) => context.store.txn(conditions, allOperations, [], limits))
+    ).succeeded;
   }
 }

@@ -41,11 +41,7 @@ export interface Selection {
 /**
  * Selects the jobs to claim. `lanes` holds the ready jobs by descending priority, as `ReadyIndex.lanes` returns them.
  */
-export function select(
-  lanes: readonly (readonly Candidate[])[],
-  demand: Demand,
-  context: SelectionContext,
-): Selection {
+export function select(lanes: readonly (readonly Candidate[])[], demand: Demand, context: SelectionContext): Selection {
   const { rank, size, isLive, nowMs, claimMs } = context;
   const rankDistance = ({ entry }: Candidate): number => (rank - ownerRank(entry.sortKey, size) + size) % size;
   const stealDelayMs = (candidate: Candidate): number => {

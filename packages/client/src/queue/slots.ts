@@ -99,7 +99,7 @@ export class Slots<T> {
   }
 
   /** Returns how many of the held jobs will probably end within this time. */
-  endingWithin(ms: number): number {
+  countEndingWithin(ms: number): number {
     return this.#sampleCount === 0 ? 0 : Math.min(this.#running.size + this.#prefetched.length, this.#throughput(ms));
   }
 
@@ -107,7 +107,7 @@ export class Slots<T> {
    * Returns how many jobs to claim. `roundMs` is the duration of one claim transaction (a round, see `rounds.ts`), or
    * null to disable prefetching.
    */
-  demand(roundMs: number | null): Demand {
+  computeDemand(roundMs: number | null): Demand {
     if (this.exclusiveForMs > 0) return { free: 0, total: 0 };
     const free = Math.min(MAX_CLAIM, this.#concurrency - this.#running.size);
     const aheadMs = roundMs === null ? 0 : Math.min(MAX_PREFETCH_MS, Math.max(PREFETCH_MS, PREFETCH_ROUNDS * roundMs));

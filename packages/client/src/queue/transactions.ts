@@ -36,7 +36,9 @@ export function pack(operations: readonly Operation[]): readonly Operation[] {
 }
 
 export function chunk<T>(items: readonly T[], size: number): T[][] {
-  return Array.from({ length: Math.ceil(items.length / size) }, (_, index) => items.slice(index * size, (index + 1) * size));
+  return Array.from({ length: Math.ceil(items.length / size) }, (_, index) =>
+    items.slice(index * size, (index + 1) * size),
+  );
 }
 
 /** Removes and returns the first items whose sizes add up to at most `max`, and at least one. */

@@ -52,7 +52,7 @@ export class Worker<T> {
     this.#attempts = new Attempts(context, keys, sortKeys, handler, options);
     this.#stopController = new LinkedController(context.closing, signal);
     this.#slots = new Slots(context.clock, this.#attempts, concurrency, this.#stopController.signal, (ack) =>
-      this.#dispatcher?.onEnded(ack),
+      this.#dispatcher?.onJobEnded(ack),
     );
   }
 

@@ -28,7 +28,7 @@ function startFaultyClients(seed: number, size: number) {
   const clients = Array.from({ length: size }, (): Client => {
     const process = server.connect();
     process.maxLatencyMs = 50;
-    process.faultOf = () =>
+    process.chooseFault = () =>
       !areFaultsStopped && clock.random() < 0.1 ? (FAULTS[Math.floor(clock.random() * 3)] as Fault) : 'none';
     return { process, store: withRecipes(embeddedStore(process, { clock: process.clock }), process.clock) };
   });
@@ -128,10 +128,14 @@ describe.each(SEEDS)('with seed %i', (seed) => {
       clients.map(async ({ store }) => {
         for (let round = 0; round < 10; round++) {
           const done = await store
-            .transact(async (transaction) => transaction.put('count', String(Number((await transaction.get('count'))?.text ?? 0) + 1)), {
-              once: true,
-              timeout: '30s',
-            })
+            .transact(
+              async (transaction) =>
+                transaction.put('count', String(Number((await transaction.get('count'))?.text ?? 0) + 1)),
+              {
+                once: true,
+                timeout: '30s',
+              },
+            )
             .then(
               () => 'applied',
               (error: { outcome?: string }) => error.outcome,

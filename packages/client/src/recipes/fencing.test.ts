@@ -32,7 +32,7 @@ beforeEach(() => {
 
 afterEach(async () => {
   stop.abort();
-  staleProcess.faultOf = () => 'none';
+  staleProcess.chooseFault = () => 'none';
   staleProcess.heal();
   await Promise.all(backgroundTasks);
   clock.stop();
@@ -40,7 +40,7 @@ afterEach(async () => {
 
 /** Holds back the next transaction of the stale process, and cuts the process off. */
 function delayNextWrite(): void {
-  staleProcess.faultOf = (request) => {
+  staleProcess.chooseFault = (request) => {
     if (request.type !== 'txn' || request.success.every(({ type }) => type === 'range')) return 'none';
     if (delayedRequests.length === 0) delayedRequests.push(request);
     staleProcess.cut();

@@ -69,10 +69,10 @@ test.each(TEMPORARY_ERRORS)(
     for (let job = 0; job < 3; job++) await store.queue('mail').add(job, { after: job * MINUTE });
     await clock.sleep(MINUTE / 2);
     // Reads still succeed, so that the recipes can see that they have lost their keys.
-    connection.rejectionOf = (method) => (method === 'Range' ? null : new GrpcError(code, text));
+    connection.getRejection = (method) => (method === 'Range' ? null : new GrpcError(code, text));
     await clock.sleep(MINUTE);
     const countsBefore = { ...count };
-    connection.rejectionOf = () => null;
+    connection.getRejection = () => null;
     await clock.sleep(2 * MINUTE);
     expect([exits, registration.lost.aborted]).toEqual([[], false]);
     expect((await store.range({ prefix: 'services/api/' })).entries).toHaveLength(1);
@@ -88,14 +88,14 @@ test.each([
   [GrpcCode.invalidArgument, 'etcdserver: request is too large', 'TooLarge'],
 ])('%i "%s" reaches the program, because retrying would hide a misconfiguration', async (code, text, expected) => {
   const { connection, store } = openStore();
-  connection.rejectionOf = (method) => (method === 'Txn' ? new GrpcError(code, text) : null);
+  connection.getRejection = (method) => (method === 'Txn' ? new GrpcError(code, text) : null);
   await expect(store.lead('cron', () => undefined)).rejects.toMatchObject({ code: expected });
 });
 
 test('a single call reports that the store is full, and does not wait', async () => {
   const { connection, store } = openStore();
   const noSpaceError = new GrpcError(GrpcCode.resourceExhausted, 'etcdserver: mvcc: database space exceeded');
-  connection.rejectionOf = (method) => (method === 'Range' ? null : noSpaceError);
+  connection.getRejection = (method) => (method === 'Range' ? null : noSpaceError);
   await expect(store.queue('mail').add('x')).rejects.toMatchObject({ code: 'NoSpace', outcome: 'notApplied' });
   await expect(store.lock('index')).rejects.toMatchObject({ code: 'NoSpace', outcome: 'notApplied' });
 });

@@ -38,7 +38,7 @@ export async function register(
   const registration = new ServiceRegistration(context, `${SERVICES_PREFIX}${service}/${id}`, toJson(value), ttlMs);
   const limits = { signal: options.signal, timeoutMs, timeoutError: () => registration.timeoutError() };
   try {
-    await withDeadline(context, limits, (signal) => registration.begin(signal));
+    await withDeadline(context, limits, (signal) => registration.start(signal));
     return registration;
   } catch (error) {
     void track(context, registration.close()).catch(() => undefined);
@@ -75,7 +75,7 @@ class ServiceRegistration implements Registration {
   }
 
   /** Writes the entry. If an earlier process with the same id left one, first waits for it to expire. */
-  async begin(signal: AbortSignal): Promise<void> {
+  async start(signal: AbortSignal): Promise<void> {
     for (let conflict = await this.#write(signal); conflict !== null; conflict = await this.#write(signal)) {
       this.#isTaken = true;
       await waitForDeletion(this.#context, this.#key, conflict.revision, signal);

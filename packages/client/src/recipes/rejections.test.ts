@@ -90,10 +90,10 @@ describe('a transaction', () => {
 
   test('a `once` transaction reports a rejected commit, and the next one reuses its commit marker', async () => {
     await store.transact(async (transaction) => transaction.put('a', '1'), { once: true });
-    connection.faultOf = ({ type }) => (type === 'txn' ? 'refused' : 'none');
+    connection.chooseFault = ({ type }) => (type === 'txn' ? 'refused' : 'none');
     const error = await failureOf(store.transact(async (transaction) => transaction.put('a', '2'), { once: true }));
     expect(error).toMatchObject({ code: 'NoLeader', outcome: 'notApplied' });
-    connection.faultOf = () => 'none';
+    connection.chooseFault = () => 'none';
     await store.transact(async (transaction) => transaction.put('a', '3'), { once: true });
     expect(await listKeys('polder/once/')).toHaveLength(1);
   });

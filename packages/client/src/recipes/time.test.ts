@@ -41,7 +41,10 @@ test('a lock survives an outage that is shorter than nine tenths of its lease', 
 });
 
 test('if keep-alives go unanswered, the holder loses a lock before its successor acquires it', async () => {
-  const [firstClient, secondClient] = openClients(2) as [ReturnType<typeof openClients>[0], ReturnType<typeof openClients>[0]];
+  const [firstClient, secondClient] = openClients(2) as [
+    ReturnType<typeof openClients>[0],
+    ReturnType<typeof openClients>[0],
+  ];
   const held = await firstClient.store.lock('index', { ttl: '30s' });
   let lostAtMs = 0;
   held.signal.addEventListener('abort', () => {
@@ -55,7 +58,10 @@ test('if keep-alives go unanswered, the holder loses a lock before its successor
 });
 
 test('`release()` times out after 2 s without a response, and can be retried; disposing never throws', async () => {
-  const [firstClient, secondClient] = openClients(2) as [ReturnType<typeof openClients>[0], ReturnType<typeof openClients>[0]];
+  const [firstClient, secondClient] = openClients(2) as [
+    ReturnType<typeof openClients>[0],
+    ReturnType<typeof openClients>[0],
+  ];
   const held = await firstClient.store.lock('index', { ttl: '1h' });
   firstClient.process.cut();
   await expect(held.release()).rejects.toMatchObject({ code: 'NoAnswer', outcome: 'unknown' });
@@ -70,10 +76,13 @@ test.each([
   ['a lock', (store: Store): Promise<AsyncDisposable> => store.lock('a', { ttl: '1h' })],
   ['an id', (store: Store): Promise<AsyncDisposable> => store.register('api', 'a', '', { ttl: '1h' })],
 ])('%s is soon free for the next waiter if its release went to an unresponsive member', async (_, acquire) => {
-  const [firstClient, secondClient] = openClients(2) as [ReturnType<typeof openClients>[0], ReturnType<typeof openClients>[0]];
+  const [firstClient, secondClient] = openClients(2) as [
+    ReturnType<typeof openClients>[0],
+    ReturnType<typeof openClients>[0],
+  ];
   const acquired = await acquire(firstClient.store);
   let unansweredCall = 2;
-  firstClient.process.faultOf = (request) =>
+  firstClient.process.chooseFault = (request) =>
     request.type === 'leaseRevoke' && request.id !== 0n && unansweredCall-- > 0 ? 'silence' : 'none';
   await acquired[Symbol.asyncDispose]();
   await acquire(secondClient.store);
@@ -81,7 +90,10 @@ test.each([
 });
 
 test('work that still runs when the store closes keeps its lease, so that its successor does not overlap with it', async () => {
-  const [firstClient, secondClient] = openClients(2) as [ReturnType<typeof openClients>[0], ReturnType<typeof openClients>[0]];
+  const [firstClient, secondClient] = openClients(2) as [
+    ReturnType<typeof openClients>[0],
+    ReturnType<typeof openClients>[0],
+  ];
   let endedAtMs = 0;
   const leading = firstClient.store.lead('cron', async () => {
     await clock.sleep(6 * SECOND);
@@ -95,7 +107,10 @@ test('work that still runs when the store closes keeps its lease, so that its su
 });
 
 test('closing waits 2 s for a lock that is still held, and not for a lost one', async () => {
-  const [firstClient, secondClient] = openClients(2) as [ReturnType<typeof openClients>[0], ReturnType<typeof openClients>[0]];
+  const [firstClient, secondClient] = openClients(2) as [
+    ReturnType<typeof openClients>[0],
+    ReturnType<typeof openClients>[0],
+  ];
   await firstClient.store.lock('index');
   await firstClient.store.close();
   expect(clock.monotonicMs()).toBe(2 * SECOND);
@@ -112,7 +127,7 @@ test('a release wakes only the next waiter', async () => {
   const reads = clients.map(() => 0);
   const waiting = clients.map(async ({ store, process }, index) => {
     await clock.sleep(index * 10);
-    process.faultOf = (request) => {
+    process.chooseFault = (request) => {
       if (request.type === 'range') reads[index] = (reads[index] ?? 0) + 1;
       return 'none';
     };
@@ -215,10 +230,13 @@ test.each([
   ['its signal', (stop: AbortController) => stop.abort()],
   ['the end of its store', (_: AbortController, store: Store) => void store.close()],
 ])('a worker starts no job after %s, and releases it to others', async (_, end) => {
-  const [firstClient, secondClient] = openClients(2) as [ReturnType<typeof openClients>[0], ReturnType<typeof openClients>[0]];
+  const [firstClient, secondClient] = openClients(2) as [
+    ReturnType<typeof openClients>[0],
+    ReturnType<typeof openClients>[0],
+  ];
   await secondClient.store.queue('mail').add('x');
   const stop = new AbortController();
-  firstClient.process.faultOf = ({ type }) => {
+  firstClient.process.chooseFault = ({ type }) => {
     // Stops the worker at its first transaction, before it can start the job.
     if (type === 'txn') end(stop, firstClient.store);
     return 'none';
@@ -231,7 +249,10 @@ test.each([
 });
 
 test('the entry of a service that died disappears with its lease', async () => {
-  const [firstClient, secondClient] = openClients(2) as [ReturnType<typeof openClients>[0], ReturnType<typeof openClients>[0]];
+  const [firstClient, secondClient] = openClients(2) as [
+    ReturnType<typeof openClients>[0],
+    ReturnType<typeof openClients>[0],
+  ];
   await firstClient.store.register('api', '1', 'here');
   await clock.sleep(HOUR);
   expect(await isEmpty(secondClient.store, 'services/')).toBe(false);
@@ -257,9 +278,12 @@ test('a value reports when it may be stale', async () => {
 });
 
 test('a transaction that times out reports its total timeout, or Conflict if it had conflicted', async () => {
-  const [firstClient, secondClient] = openClients(2) as [ReturnType<typeof openClients>[0], ReturnType<typeof openClients>[0]];
+  const [firstClient, secondClient] = openClients(2) as [
+    ReturnType<typeof openClients>[0],
+    ReturnType<typeof openClients>[0],
+  ];
   let isSilent = false;
-  firstClient.process.faultOf = ({ type }) => (isSilent && type === 'txn' ? 'silence' : 'none');
+  firstClient.process.chooseFault = ({ type }) => (isSilent && type === 'txn' ? 'silence' : 'none');
   const add = (work: () => Promise<unknown>) =>
     firstClient.store.transact(async (t) => {
       await t.get('a');
@@ -273,29 +297,35 @@ test('a transaction that times out reports its total timeout, or Conflict if it 
   await expect(conflictingCall).rejects.toMatchObject({ code: 'Conflict', outcome: 'notApplied' });
   isSilent = true;
   const unansweredCall = add(() => clock.sleep(SECOND));
-  await expect(unansweredCall).rejects.toMatchObject({ outcome: 'unknown', message: expect.stringContaining('5000 ms') });
+  await expect(unansweredCall).rejects.toMatchObject({
+    outcome: 'unknown',
+    message: expect.stringContaining('5000 ms'),
+  });
 });
 
 test('an update that was written never fails with the outcome notApplied', async () => {
   const [{ store, process }] = openClients(1) as [ReturnType<typeof openClients>[0]];
   const count = await store.value('count', { parse: Number, initial: 0 });
   let isWritten = false;
-  process.faultOf = ({ type }) => {
+  process.chooseFault = ({ type }) => {
     // The read that follows the write gets no response.
     if (isWritten) process.cut();
     isWritten ||= type === 'txn';
     return 'none';
   };
   await expect(count.update((current) => current + 1)).rejects.toMatchObject({ code: 'Timeout', outcome: 'unknown' });
-  process.faultOf = () => 'none';
+  process.chooseFault = () => 'none';
   process.heal();
   await clock.sleep(5 * SECOND);
   expect(count.value).toBe(1);
 });
 
 test('an add that is in flight when the store closes fails with an unknown outcome', async () => {
-  const [firstClient, secondClient] = openClients(2) as [ReturnType<typeof openClients>[0], ReturnType<typeof openClients>[0]];
-  firstClient.process.faultOf = ({ type }) => (type === 'txn' ? 'lateEffect' : 'none');
+  const [firstClient, secondClient] = openClients(2) as [
+    ReturnType<typeof openClients>[0],
+    ReturnType<typeof openClients>[0],
+  ];
+  firstClient.process.chooseFault = ({ type }) => (type === 'txn' ? 'lateEffect' : 'none');
   const adding = firstClient.store.queue('mail').add('x', { id: '1' });
   const failed = expect(adding).rejects.toMatchObject({ code: 'Closed', outcome: 'unknown' });
   await clock.sleep(10);
@@ -308,7 +338,7 @@ test('an add that is in flight when the store closes fails with an unknown outco
 test('a job is added in time even if the first member that gets it is unresponsive', async () => {
   const [{ store, process }] = openClients(1) as [ReturnType<typeof openClients>[0]];
   let isSilent = true;
-  process.faultOf = ({ type }) => {
+  process.chooseFault = ({ type }) => {
     if (type !== 'txn' || !isSilent) return 'none';
     isSilent = false;
     return 'silence';
@@ -323,7 +353,7 @@ test.each([
   const [{ store, process }] = openClients(1) as [ReturnType<typeof openClients>[0]];
   process.maxLatencyMs = 50;
   let isPaused = false;
-  process.faultOf = ({ type }) => {
+  process.chooseFault = ({ type }) => {
     if (type === 'leaseGrant' && !isPaused) process.pause(3.5 * SECOND);
     isPaused ||= type === 'leaseGrant';
     return 'none';
@@ -367,7 +397,10 @@ test.each([
   ['with workers, even if leader changes extend leases', true],
   ['without workers until then', false],
 ])('a job delayed by an hour starts on time: %s', async (_, hasWorkers) => {
-  const [firstClient, secondClient] = openClients(2) as [ReturnType<typeof openClients>[0], ReturnType<typeof openClients>[0]];
+  const [firstClient, secondClient] = openClients(2) as [
+    ReturnType<typeof openClients>[0],
+    ReturnType<typeof openClients>[0],
+  ];
   await firstClient.store.queue('mail').add('x', { after: '1h' });
   let startedMs = 0;
   const work = (): void => {
@@ -394,7 +427,10 @@ test.each([
 });
 
 test('the rate limit `mail` does not count the permits of limits named `mail/N`', async () => {
-  const [parent, ...children] = openClients(6) as [ReturnType<typeof openClients>[0], ...ReturnType<typeof openClients>];
+  const [parent, ...children] = openClients(6) as [
+    ReturnType<typeof openClients>[0],
+    ...ReturnType<typeof openClients>,
+  ];
   const childCalls = children.map(async ({ store }, index) => {
     const limit = store.rateLimit(`mail/${index}`, { limit: 50, per: '10m' });
     for (let call = 0; call < 50; call++) await limit.take({ timeout: '1s' });
@@ -426,7 +462,10 @@ test('the id of a discarded job is free again, unless a later job has it', async
 });
 
 test('a schedule keeps its cadence when another process takes over', async () => {
-  const [firstClient, secondClient] = openClients(2) as [ReturnType<typeof openClients>[0], ReturnType<typeof openClients>[0]];
+  const [firstClient, secondClient] = openClients(2) as [
+    ReturnType<typeof openClients>[0],
+    ReturnType<typeof openClients>[0],
+  ];
   const runs: number[] = [];
   for (const { store } of [firstClient, secondClient]) {
     void store.schedule('report', () => void runs.push(clock.monotonicMs()), { every: '1h' });
@@ -443,7 +482,10 @@ test('a schedule keeps its cadence when another process takes over', async () =>
 });
 
 test('an unfinished scheduled run is rerun as soon as another process takes over', async () => {
-  const [firstClient, secondClient] = openClients(2) as [ReturnType<typeof openClients>[0], ReturnType<typeof openClients>[0]];
+  const [firstClient, secondClient] = openClients(2) as [
+    ReturnType<typeof openClients>[0],
+    ReturnType<typeof openClients>[0],
+  ];
   const runs: number[] = [];
   const hangForever = (): Promise<never> => {
     firstClient.process.pause(100 * HOUR);
@@ -470,7 +512,10 @@ test('a failed scheduled run is retried after 1 s, 2 s, 4 s …, and then return
 });
 
 test('services stay listed during an outage, and until they have had time to register again', async () => {
-  const [caller, ...services] = openClients(4) as [ReturnType<typeof openClients>[0], ...ReturnType<typeof openClients>];
+  const [caller, ...services] = openClients(4) as [
+    ReturnType<typeof openClients>[0],
+    ...ReturnType<typeof openClients>,
+  ];
   for (const [index, { store }] of services.entries()) await store.register('api', String(index), '');
   const seen: string[] = [];
   let isOld: boolean | undefined;

@@ -145,11 +145,19 @@ export class TransportStore implements BasicStore {
     checkParts(then, 'The second argument of txn', 'operation');
     checkParts(otherwise, 'The third argument of txn', 'operation');
     checkOptions('txn', options, ['signal', 'timeout']);
-    const { succeeded, revision, read } = await this.#transport.call(this.#toTxnRequest(when, then, otherwise), options);
+    const { succeeded, revision, read } = await this.#transport.call(
+      this.#toTxnRequest(when, then, otherwise),
+      options,
+    );
     return {
       succeeded,
       revision,
-      read: read.map(({ kvs, more, count }) => ({ entries: this.#toEntries(kvs), more, count: Number(count), revision })),
+      read: read.map(({ kvs, more, count }) => ({
+        entries: this.#toEntries(kvs),
+        more,
+        count: Number(count),
+        revision,
+      })),
     };
   }
 

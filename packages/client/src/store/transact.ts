@@ -134,7 +134,8 @@ class Attempt implements Transaction {
     const { entries, revision } = await this.#read((requestOptions) => this.#store.range(span, requestOptions));
     // The first condition detects created and modified keys. The per-entry conditions detect deletions.
     this.#addRevisionCondition(keys, 'less', revision + 1);
-    for (const { keyBytes: from, revision: changed } of entries) this.#addRevisionCondition({ from, to: null }, 'equal', changed);
+    for (const { keyBytes: from, revision: changed } of entries)
+      this.#addRevisionCondition({ from, to: null }, 'equal', changed);
     return this.#withWrites(keys, entries);
   }
 
@@ -250,5 +251,7 @@ export function spanContains({ from, to }: KeySpan, key: Uint8Array): boolean {
 /** `Buffer.compare` is missing in browsers. */
 function compareBytes(a: Uint8Array, b: Uint8Array): number {
   const mismatchIndex = a.findIndex((byte, index) => byte !== b[index]);
-  return mismatchIndex < 0 || mismatchIndex >= b.length ? a.length - b.length : (a[mismatchIndex] as number) - (b[mismatchIndex] as number);
+  return mismatchIndex < 0 || mismatchIndex >= b.length
+    ? a.length - b.length
+    : (a[mismatchIndex] as number) - (b[mismatchIndex] as number);
 }

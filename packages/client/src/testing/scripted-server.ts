@@ -38,7 +38,7 @@ export class ScriptedServer {
   /** The entries that every read returns. */
   kvs: KeyValue[] = [];
   /** Number of responses that carried a non-empty member list. */
-  listed = 0;
+  memberListResponses = 0;
   /** Number of upcoming member list requests that fail with "no leader", as during an election. */
   leaderlessResponses = 0;
   /** The error that every put and transaction gets. `writes` counts those requests. */
@@ -109,7 +109,7 @@ export class ScriptedServer {
   }
 
   #members(): Uint8Array {
-    if (this.addresses.length > 0) this.listed++;
+    if (this.addresses.length > 0) this.memberListResponses++;
     const member = { ID: 1n, name: 'm1', peerURLs: [], clientURLs: this.addresses, isLearner: false };
     return MemberListResponse.encode({ header: this.#header(0), members: [member] }).finish();
   }

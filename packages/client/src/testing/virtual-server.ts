@@ -116,7 +116,7 @@ interface Limits {
 /** A client's process and its connection. */
 export class VirtualProcess implements EmbeddedMember {
   /** Chooses the fault of each call. */
-  faultOf: (request: MemberRequest) => Fault = () => 'none';
+  chooseFault: (request: MemberRequest) => Fault = () => 'none';
   maxLatencyMs = 0;
   /** How far the wall clock of this process is ahead. */
   skewMs = 0;
@@ -242,7 +242,7 @@ export class VirtualProcess implements EmbeddedMember {
     const onAbort = (): void => reject(injectedError('Aborted', 'unknown'));
     signal?.addEventListener('abort', onAbort);
     const stop = this.#clock.after(timeoutMs, () => reject(injectedError('Timeout', 'unknown')));
-    const fault = this.faultOf(request);
+    const fault = this.chooseFault(request);
     if (fault !== 'none') this.#faultyCalls++;
     try {
       return await Promise.race([this.#transfer(fault, execute), ended]);

@@ -9,7 +9,7 @@ import { VirtualClock } from './virtual-clock.ts';
 import { VirtualServer } from './virtual-server.ts';
 
 /** A test environment with an in-process member, in real time. */
-export async function memberWorld(): Promise<World> {
+export async function createMemberWorld(): Promise<World> {
   const member = await startMember();
   return {
     clock: systemClock,

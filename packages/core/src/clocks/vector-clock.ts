@@ -73,7 +73,8 @@ export class VectorClock {
 
   /** Creates a clock from a parsed `{"id": count, …}`, of which only own properties count. Throws like `from`. */
   static fromJson(value: unknown): VectorClock {
-    if (typeof value !== 'object' || value === null || Array.isArray(value)) throw malformedClockError('is not a JSON object');
+    if (typeof value !== 'object' || value === null || Array.isArray(value))
+      throw malformedClockError('is not a JSON object');
     if (value instanceof VectorClock) return value;
     // A Map or a promise has no own properties, and would pass for the empty clock.
     if (Object.prototype.toString.call(value) !== '[object Object]')

@@ -21,7 +21,7 @@ export interface AdmissionOptions<Message extends { readonly type: string }> {
   readonly context: ReplicaContext<RejectionMessage>;
   readonly clusterIdentity: ClusterIdentity;
   readonly registration: Registration<Message>;
-  readonly judge: (from: number, directory: number) => SenderStatus;
+  readonly classifySender: (from: number, directory: number) => SenderStatus;
   readonly leader: () => number;
   /** The message types that only leaders send. */
   readonly leaderTypes: readonly Message['type'][];
@@ -31,7 +31,7 @@ export interface AdmissionOptions<Message extends { readonly type: string }> {
    */
   readonly voterTypes: readonly Message['type'][];
   /** The message type with which a leader transfers leadership. */
-  readonly handOver: Message['type'];
+  readonly transferType: Message['type'];
 }
 
 type ReceiveEvent<Message> = Extract<ReplicaEvent<Message>, { type: 'receive' }>;
@@ -46,19 +46,21 @@ export class Admission<Message extends { readonly type: string }> {
 
   /** Returns the message if the replica must handle it, otherwise null. */
   admit({ from, directory, cluster, message }: ReceiveEvent<Message | RejectionMessage>): Message | null {
-    const { context, clusterIdentity, registration, judge, leader, leaderTypes, voterTypes, handOver } = this.#options;
+    const { context, clusterIdentity, registration, classifySender, leader, leaderTypes, voterTypes, transferType } =
+      this.#options;
     if (isNotAMember(message)) {
       clusterIdentity.onNotAMember(from, message, cluster);
       return null;
     }
     const isFromLeader = leaderTypes.includes(message.type) || message.type === 'removed';
-    const status = clusterIdentity.accepts(from, cluster, isFromLeader) ? judge(from, directory) : null;
+    const status = clusterIdentity.accepts(from, cluster, isFromLeader) ? classifySender(from, directory) : null;
     if (status !== null && message.type === 'removed') {
-      if (status === 'heard' && registration.knows(from, directory)) context.put(stopAsRemovedEffect(context.member));
+      if (status === 'heard' && registration.acceptsDirectory(from, directory))
+        context.emit(stopAsRemovedEffect(context.member));
       return null;
     }
     // A leader that removed itself transfers leadership. That request may arrive after the entry that removed it.
-    const isFinalTransfer = message.type === handOver && from === leader();
+    const isFinalTransfer = message.type === transferType && from === leader();
     if (status === null || (status === 'unclaimed' && !voterTypes.includes(message.type)))
       clusterIdentity.reject(from, directory, cluster);
     else if (status === 'removed' && !isFinalTransfer) context.send(from, { type: 'removed' });

@@ -83,7 +83,7 @@ export abstract class Bench<Message extends Typed> {
   }
 
   /** Advances the clock and then sends a tick. */
-  pass(us: number): Effect<Message>[] {
+  advanceClock(us: number): Effect<Message>[] {
     this.nowUs += us;
     return this.step({ type: 'tick' });
   }
@@ -129,7 +129,7 @@ export abstract class Bench<Message extends Typed> {
     if (this.role !== 'leader') throw new Error(`the bench expected a leader, not a ${this.role}`);
   }
 
-  saved(): Uint8Array {
+  saveState(): Uint8Array {
     const writer = new ByteWriter();
     this.#replica.save(writer);
     return writer.finish();
@@ -137,7 +137,7 @@ export abstract class Bench<Message extends Typed> {
 
   /** Replaces the replica by a new one that is loaded from its saved state. */
   reload(): void {
-    const reader = new ByteReader(this.saved());
+    const reader = new ByteReader(this.saveState());
     this.#replica = this.#createReplica();
     this.#replica.load(reader);
     reader.end();

@@ -1,5 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import { directoryOf, ELECTION_US, HEARTBEAT_US, effectsOfType, persistEffects, sendEffects } from './bench.test-support.ts';
+import {
+  directoryOf,
+  ELECTION_US,
+  effectsOfType,
+  HEARTBEAT_US,
+  persistEffects,
+  sendEffects,
+} from './bench.test-support.ts';
 import { encodeConfiguration, initialConfiguration } from './configuration.ts';
 import type { PaxosMessage } from './paxos/index.ts';
 import { PaxosBench } from './paxos/paxos-bench.test-support.ts';
@@ -24,8 +31,8 @@ interface Subject {
   readonly bench: { pass(us: number): unknown; persisted(): unknown; status(): ReplicaStatus };
   readonly effects: Effects;
   /** Delivers a leader's message with entries from the start of the log. */
-  claim(from: number, term: number, entries: readonly Entry[], cluster?: number): Effects;
-  hear(from: number, message: SharedMessage, cluster?: number): Effects;
+  receiveFromLeader(from: number, term: number, entries: readonly Entry[], cluster?: number): Effects;
+  receive(from: number, message: SharedMessage, cluster?: number): Effects;
 }
 
 function startRaft({ directories, entries = [], registered = true, snapshotIndex = 0 }: StartOptions): Subject {
@@ -34,8 +41,8 @@ function startRaft({ directories, entries = [], registered = true, snapshotIndex
   return {
     bench,
     effects: bench.effects,
-    claim: (from, term, sent, cluster) => bench.receive(from, { ...claim, term, entries: sent }, cluster),
-    hear: (from, message, cluster) => bench.receive(from, message, cluster),
+    receiveFromLeader: (from, term, sent, cluster) => bench.receive(from, { ...claim, term, entries: sent }, cluster),
+    receive: (from, message, cluster) => bench.receive(from, message, cluster),
   };
 }
 
@@ -47,8 +54,9 @@ function startPaxos({ directories, entries = [], registered = true, snapshotInde
   return {
     bench,
     effects: bench.effects,
-    claim: (from, ballot, sent, cluster) => bench.receive(from, { ...claim, ballot, entries: sent }, cluster),
-    hear: (from, message, cluster) => bench.receive(from, message, cluster),
+    receiveFromLeader: (from, ballot, sent, cluster) =>
+      bench.receive(from, { ...claim, ballot, entries: sent }, cluster),
+    receive: (from, message, cluster) => bench.receive(from, message, cluster),
   };
 }
 
@@ -82,22 +90,24 @@ describe.each([
     const [own, foreign] = [ours, another].map((tentative) => tentative % 2 ** 48) as [number, number];
     for (const cluster of [foreign, 7]) {
       const subject = startMember(own);
-      const effects = subject.claim(2, 9, [bootstrapEntry([1, 2, 3], 9)], cluster);
+      const effects = subject.receiveFromLeader(2, 9, [bootstrapEntry([1, 2, 3], 9)], cluster);
       expect(subject.bench.status()).toMatchObject({ term: 2, leader: 0, cluster: own });
       expect(effectsOfType(effects, 'warning')).toMatchObject([{ code: 'OtherCluster', member: 2 }]);
-      expect(sendEffects(effects, 'stranger', 2)).toMatchObject([{ message: { directory: directoryOf(2), number: 4 } }]);
-      expect(effectsOfType(subject.claim(2, 9, [], cluster), 'warning'), 'once').toEqual([]);
+      expect(sendEffects(effects, 'stranger', 2)).toMatchObject([
+        { message: { directory: directoryOf(2), number: 4 } },
+      ]);
+      expect(effectsOfType(subject.receiveFromLeader(2, 9, [], cluster), 'warning'), 'once').toEqual([]);
     }
     const subject = startMember(own);
-    subject.claim(2, 9, [], own);
+    subject.receiveFromLeader(2, 9, [], own);
     expect(subject.bench.status().leader).toBe(2);
   });
 
   it('follows a leader without a cluster id only if it is in the configuration (RI36, PI22)', () => {
     const subject = startMember(7);
-    expect(subject.claim(4, 9, [])).toEqual([]);
+    expect(subject.receiveFromLeader(4, 9, [])).toEqual([]);
     expect(subject.bench.status()).toMatchObject({ term: 2, leader: 0 });
-    subject.claim(2, 9, []);
+    subject.receiveFromLeader(2, 9, []);
     expect(subject.bench.status()).toMatchObject({ term: 9, leader: 2 });
   });
 
@@ -106,33 +116,35 @@ describe.each([
     const [singleMember, multiMember] = [[1], [1, 2, 3]].map((members) =>
       start({ directories: new Map(BINDINGS), entries: [bootstrapEntry(members, 2)] }),
     ) as [Subject, Subject];
-    for (const subject of [singleMember, multiMember]) subject.claim(2, 9, [], legacyId);
+    for (const subject of [singleMember, multiMember]) subject.receiveFromLeader(2, 9, [], legacyId);
     expect([singleMember.bench.status().leader, multiMember.bench.status().leader]).toEqual([0, 2]);
   });
 
   it('adopts the id of a cluster bootstrapped with the same list, and persists it first (RI36, PI22)', () => {
     const { ours, another } = tentativeIds([1, 2, 3]);
     const subject = registered();
-    subject.claim(2, 1, [bootstrapEntry([1, 2, 3], 1)], ours);
+    subject.receiveFromLeader(2, 1, [bootstrapEntry([1, 2, 3], 1)], ours);
     const records = effectsOfType(subject.effects, 'persist').map(({ record }) => record);
     const identityRecordIndex = records.findIndex(({ type }) => type === 'directory');
     expect(records[identityRecordIndex]).toEqual({ type: 'directory', member: 0, directory: ours });
-    expect(records.findIndex(({ type }) => type === 'entry' || type === 'accepted')).toBeGreaterThan(identityRecordIndex);
+    expect(records.findIndex(({ type }) => type === 'entry' || type === 'accepted')).toBeGreaterThan(
+      identityRecordIndex,
+    );
     // A competing bootstrap leader may still win.
-    subject.claim(3, 8, [bootstrapEntry([1, 2, 3], 8)], another);
+    subject.receiveFromLeader(3, 8, [bootstrapEntry([1, 2, 3], 8)], another);
     expect(subject.bench.status()).toMatchObject({ leader: 3, cluster: another });
   });
 
   it('ignores a bootstrap with a different member list once it has an entry (RI36, PI22)', () => {
     const subject = registered();
-    subject.claim(2, 1, [bootstrapEntry([1, 2, 3], 1)], tentativeIds([1, 2, 3]).ours);
-    subject.claim(3, 8, [bootstrapEntry([1, 2, 3, 4, 5], 8)], tentativeIds([1, 2, 3, 4, 5]).ours);
+    subject.receiveFromLeader(2, 1, [bootstrapEntry([1, 2, 3], 1)], tentativeIds([1, 2, 3]).ours);
+    subject.receiveFromLeader(3, 8, [bootstrapEntry([1, 2, 3, 4, 5], 8)], tentativeIds([1, 2, 3, 4, 5]).ours);
     expect(subject.bench.status()).toMatchObject({ term: 1, leader: 2 });
   });
 
   it('waits to be added if a listed peer already has a cluster, even after a restart (RI37, PI23)', () => {
     const subject = startBlank();
-    const effects = subject.hear(2, notAMember, 7);
+    const effects = subject.receive(2, notAMember, 7);
     expect(effectsOfType(effects, 'waits')).toEqual([{ type: 'waits', told: 2, number: 4 }]);
     const records = persistEffects(effects, 'directory').map(({ record }): [number, number] => [0, record.directory]);
     for (const waiting of [subject, startBlank(new Map(records))]) {
@@ -142,31 +154,31 @@ describe.each([
       waiting.bench.persisted();
       expect(effectsOfType(waiting.effects.slice(before), 'send'), 'it asks nobody').toEqual([]);
       expect(waiting.bench.status()).toMatchObject({ role: 'follower', term: 0, configuration: { members: [] } });
-      waiting.claim(2, 3, [], 8);
+      waiting.receiveFromLeader(2, 3, [], 8);
       expect(waiting.bench.status().leader, 'the leader of a third cluster').toBe(0);
-      waiting.claim(2, 3, [], 7);
+      waiting.receiveFromLeader(2, 3, [], 7);
       expect(waiting.bench.status().leader).toBe(2);
     }
   });
 
   it('does not wait for another cluster if it has data, or if the reply was for an earlier directory (RI37, PI23)', () => {
     const late = startBlank();
-    expect(late.hear(2, { ...notAMember, directory: 999 }, 7)).toEqual([]);
+    expect(late.receive(2, { ...notAMember, directory: 999 }, 7)).toEqual([]);
     const subject = startMember(8);
-    expect(effectsOfType(subject.hear(2, notAMember, 7), 'waits')).toEqual([]);
+    expect(effectsOfType(subject.receive(2, notAMember, 7), 'waits')).toEqual([]);
     subject.bench.pass(ELECTION_US);
     expect(subject.bench.status().role).not.toBe('follower');
   });
 
   it('warns if it was restored from a backup to bootstrap a cluster, and a listed peer has one (RI37, PI23)', () => {
     const restored = start({ directories: new Map(), registered: false, snapshotIndex: 9 });
-    const effects = restored.hear(2, notAMember, 7);
+    const effects = restored.receive(2, notAMember, 7);
     expect(effectsOfType(effects, 'warning')).toMatchObject([{ code: 'OtherCluster', member: 2 }]);
     expect(effectsOfType(effects, 'waits')).toEqual([]);
   });
 
   it('tells an empty non-member which ID to join under, but only once the cluster id is final (RI37, PI23)', () => {
-    const repliesFrom = (subject: Subject): Effects => subject.claim(5, 1, [], 0);
+    const repliesFrom = (subject: Subject): Effects => subject.receiveFromLeader(5, 1, [], 0);
     expect(sendEffects(repliesFrom(startMember(7)), 'stranger', 5)).toMatchObject([
       { message: { directory: directoryOf(5), number: 4 } },
     ]);

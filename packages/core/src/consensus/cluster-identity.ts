@@ -130,7 +130,7 @@ export class ClusterIdentity extends Archived {
   }
 
   /** Must be called after this member has committed an entry as leader. */
-  onLed(): void {
+  onCommittedAsLeader(): void {
     if (this.#cluster === 0) this.#cluster = LEGACY_ID;
   }
 
@@ -203,14 +203,14 @@ export class ClusterIdentity extends Archived {
 
   #startWaiting(told: number, number: number): void {
     this.#options.onWaits();
-    this.#context.put({ type: 'waits', told, number });
+    this.#context.emit({ type: 'waits', told, number });
   }
 
   /** Warns about a member of another cluster, once. */
   #warnOnce(from: number): void {
     if (this.#warnedPeers.has(from)) return;
     this.#warnedPeers.add(from);
-    this.#context.put({ type: 'warning', code: 'OtherCluster', member: from, message: describeOtherCluster(from) });
+    this.#context.emit({ type: 'warning', code: 'OtherCluster', member: from, message: describeOtherCluster(from) });
   }
 
   archive(field: Archive): void {

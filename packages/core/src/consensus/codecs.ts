@@ -228,7 +228,7 @@ export type MessageFields<Message extends { readonly type: string }> = {
 
 export interface MessageCodec<Message extends { readonly type: string }> extends Codec<Message> {
   /** Returns a codec for one message type. It rejects other types before reading their fields. */
-  only<Type extends Message['type']>(type: Type): Codec<OfType<Message, Type>>;
+  forType<Type extends Message['type']>(type: Type): Codec<OfType<Message, Type>>;
   /** Decodes the rest of a message whose type tag has already been read. */
   decodeRest(tag: number, reader: ByteReader): Message;
 }
@@ -260,13 +260,14 @@ export function messages<Message extends { readonly type: string }>(
     const table = tables[tag - firstTag] ?? null;
     if (table === null) throw malformedError('this version does not know its type');
     const { type } = table;
-    if (expectedType !== null && type !== expectedType) throw malformedError(`a ${type} stands where a ${expectedType} belongs`);
+    if (expectedType !== null && type !== expectedType)
+      throw malformedError(`a ${type} stands where a ${expectedType} belongs`);
     return decodeFields({ type } as Partial<Message>, reader, table.names, table.codecs) as Message;
   };
   return {
     encode,
     decode: (reader) => decode(reader.u8(), reader, null),
-    only: (type) =>
+    forType: (type) =>
       ({ encode, decode: (reader) => decode(reader.u8(), reader, type) }) as Codec<unknown> as Codec<never>,
     decodeRest: (tag, reader) => decode(tag, reader, null),
   };

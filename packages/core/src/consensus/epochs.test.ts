@@ -5,7 +5,10 @@ import type { Configuration, ConfiguredMember } from './replica.ts';
 
 const first = [1, 2, 3];
 
-function makeConfiguration(voters: readonly number[], overrides: Partial<Record<number, Partial<ConfiguredMember>>> = {}) {
+function makeConfiguration(
+  voters: readonly number[],
+  overrides: Partial<Record<number, Partial<ConfiguredMember>>> = {},
+) {
   const all = initialConfiguration([...voters, ...Object.keys(overrides).map(Number)]);
   const members = all.members.map((member) => {
     return { ...member, directory: first.includes(member.id) ? 0 : 7, ...overrides[member.id] };

@@ -139,7 +139,7 @@ export class Proposals extends Archived {
     // If the disk lost the tail of the log, this boot may reuse an earlier boot number. That boot's entries must not
     // resolve current proposals.
     const isOwn = pending === undefined ? sequence <= this.#highestSequence : equalBytes(pending.command, command);
-    if (!isOwn) return this.#context.put(STOP_ON_REUSED_BOOT);
+    if (!isOwn) return this.#context.emit(STOP_ON_REUSED_BOOT);
     if (pending === undefined) return;
     this.#remove(pending);
     this.#committed.push({ sequence, index, deadlineUs: pending.deadlineUs });

@@ -8,7 +8,7 @@ interface LocalRead {
   readonly id: number;
   readonly deadlineUs: number;
   /** When to send or retransmit the ReadIndex request. */
-  askUs: number;
+  sendAtUs: number;
   /** The batch number of the latest ReadIndex request that covers this read, or 0. */
   batch: number;
 }
@@ -27,7 +27,7 @@ interface UnconfirmedRead {
   round: number;
 }
 
-const LOCAL_READ = record<LocalRead>({ id: varint, deadlineUs: varint, askUs: varint, batch: varint });
+const LOCAL_READ = record<LocalRead>({ id: varint, deadlineUs: varint, sendAtUs: varint, batch: varint });
 const UNCONFIRMED_READ = record<UnconfirmedRead>({
   from: varint,
   boot: varint,
@@ -65,7 +65,7 @@ export class Reads extends Archived {
 
   add(id: number): void {
     const { nowUs, timing } = this.#context;
-    this.#localReads.set(id, { id, deadlineUs: nowUs + timing.proposalTimeoutUs, askUs: nowUs, batch: 0 });
+    this.#localReads.set(id, { id, deadlineUs: nowUs + timing.proposalTimeoutUs, sendAtUs: nowUs, batch: 0 });
   }
 
   /** Rejects reads with a deadline up to `untilUs`. */
@@ -79,9 +79,9 @@ export class Reads extends Archived {
   }
 
   /** Restarts all reads after a leader change. Peers re-send theirs to the new leader by themselves. */
-  askAgain(): void {
+  retransmitAll(): void {
     this.#unconfirmed = [];
-    for (const read of this.#localReads.values()) read.askUs = 0;
+    for (const read of this.#localReads.values()) read.sendAtUs = 0;
   }
 
   // ── at a follower ─────────────────────────────────────────────────────────────────────────────────────────
@@ -90,12 +90,12 @@ export class Reads extends Archived {
   ask(leader: number): void {
     if (this.#localReads.size === 0) return;
     const { nowUs, timing, boot } = this.#context;
-    const dueReads = leader === 0 ? [] : [...this.#localReads.values()].filter((read) => read.askUs <= nowUs);
+    const dueReads = leader === 0 ? [] : [...this.#localReads.values()].filter((read) => read.sendAtUs <= nowUs);
     if (dueReads.length === 0) return;
     this.#batch++;
     for (const read of dueReads) {
       read.batch = this.#batch;
-      read.askUs = nowUs + timing.electionTimeoutUs;
+      read.sendAtUs = nowUs + timing.electionTimeoutUs;
     }
     this.#context.send(leader, { type: 'readIndex', boot, batch: this.#batch });
   }
@@ -105,7 +105,7 @@ export class Reads extends Archived {
     const ready = [...this.#localReads.values()].filter((read) => read.batch === batch);
     for (const { id } of ready) {
       this.#localReads.delete(id);
-      this.#context.put({ type: 'readReady', id, index });
+      this.#context.emit({ type: 'readReady', id, index });
     }
   }
 
@@ -136,15 +136,15 @@ export class Reads extends Archived {
     this.#unconfirmed = this.#unconfirmed.filter((read) => !confirmed.includes(read));
     for (const { from, boot, id, index } of confirmed) {
       if (from !== this.#context.member) this.#context.send(from, { type: 'readIndexReply', boot, batch: id, index });
-      else if (this.#localReads.delete(id)) this.#context.put({ type: 'readReady', id, index });
+      else if (this.#localReads.delete(id)) this.#context.emit({ type: 'readReady', id, index });
     }
   }
 
   /** The leader's own reads need the same confirmation as those of its peers. */
   #addLocal(): void {
     for (const read of this.#localReads.values()) {
-      if (read.askUs > this.#context.nowUs) continue;
-      read.askUs = Number.MAX_SAFE_INTEGER;
+      if (read.sendAtUs > this.#context.nowUs) continue;
+      read.sendAtUs = Number.MAX_SAFE_INTEGER;
       this.#unconfirmed.push({ from: this.#context.member, boot: 0, id: read.id, index: 0, round: 0 });
     }
   }
@@ -160,7 +160,7 @@ export class Reads extends Archived {
   deadlineUs(canSend: boolean): number {
     let deadline = Number.POSITIVE_INFINITY;
     for (const read of this.#localReads.values()) {
-      deadline = Math.min(deadline, read.deadlineUs, canSend ? read.askUs : deadline);
+      deadline = Math.min(deadline, read.deadlineUs, canSend ? read.sendAtUs : deadline);
     }
     return deadline;
   }

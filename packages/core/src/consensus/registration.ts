@@ -19,7 +19,7 @@ export interface RegistrationOptions {
   readonly peers: () => readonly number[];
   /** Whether this member is connected to the peer. */
   readonly reaches: (peer: number) => boolean;
-  readonly onRefused: () => void;
+  readonly onRejected: () => void;
   readonly onRegistered: () => void;
 }
 
@@ -61,7 +61,7 @@ export class Registration<Message extends { readonly type: string }> extends Arc
   }
 
   /** The number of other members that must bind this directory. */
-  get needed(): number {
+  get requiredAcks(): number {
     const peerCount = this.#options.peers().length;
     // Any two quorums of this size share at least `maxWiped` members. This member is itself one of the wiped members,
     // so at least one shared member was not wiped.
@@ -73,7 +73,7 @@ export class Registration<Message extends { readonly type: string }> extends Arc
    * Whether the peer may use this directory, as far as this member knows. An initial member's directory must be bound
    * first, because that member may have been wiped.
    */
-  knows(peer: number, directory: number): boolean {
+  acceptsDirectory(peer: number, directory: number): boolean {
     return !this.#options.peers().includes(peer) || this.#bindings.get(peer) === directory;
   }
 
@@ -91,7 +91,7 @@ export class Registration<Message extends { readonly type: string }> extends Arc
   }
 
   #maybePersistRegistered(): void {
-    if (this.registered || this.#recordMark !== 0 || this.#acknowledged.size < this.needed) return;
+    if (this.registered || this.#recordMark !== 0 || this.#acknowledged.size < this.requiredAcks) return;
     const { nowUs, timing } = this.#context;
     if (this.#quorumReachedUs === 0) this.#quorumReachedUs = nowUs;
     const isInGracePeriod = nowUs < this.#quorumReachedUs + GRACE_TIMEOUTS * timing.electionTimeoutUs;
@@ -100,7 +100,7 @@ export class Registration<Message extends { readonly type: string }> extends Arc
   }
 
   /** Whether some peer has not answered yet, or this member has not recorded its own registration. */
-  get isAsking(): boolean {
+  get isInProgress(): boolean {
     return !this.registered || this.#unansweredPeers.length > 0;
   }
 
@@ -113,7 +113,7 @@ export class Registration<Message extends { readonly type: string }> extends Arc
       if (message.type !== 'refused') this.#context.send(from, { type: 'refused', directory });
       return null;
     }
-    if (!isRegistration(message)) return this.registered && this.knows(from, directory) ? message : null;
+    if (!isRegistration(message)) return this.registered && this.acceptsDirectory(from, directory) ? message : null;
     switch (message.type) {
       case 'register':
         // The configuration names the directories of members that were added later.
@@ -131,7 +131,7 @@ export class Registration<Message extends { readonly type: string }> extends Arc
         this.#maybePersistRegistered();
         return null;
       case 'refused':
-        if (message.directory === this.#options.directory) this.#options.onRefused();
+        if (message.directory === this.#options.directory) this.#options.onRejected();
         return null;
       default:
         return unreachable(message);

@@ -56,7 +56,11 @@ describe('the leader', () => {
       'ChangeUnderWay',
       'ChangeUnderWay',
     ]);
-    expect(undecidableStatuses.map((status) => replacements.noticeFor(status, 1)?.member)).toEqual([1, undefined, undefined]);
+    expect(undecidableStatuses.map((status) => replacements.noticeFor(status, 1)?.member)).toEqual([
+      1,
+      undefined,
+      undefined,
+    ]);
     expect(undecidableStatuses.flatMap((status) => replacements.nextSteps(0, status))).toEqual([]);
   });
 
@@ -152,7 +156,7 @@ it('an empty member that may replace itself waits for unreachable peers before r
   const reaches = (): boolean => REPLACEMENT_RULES.awaits(false);
   const fresh = new RaftBench({ members: 5, registered: false, directories: new Map(), reaches });
   for (const peer of [2, 3, 4]) fresh.receive(peer, { type: 'registered', directory: directoryOf(1) });
-  for (let i = 0; i < 20; i++) fresh.pass(ELECTION_US);
+  for (let i = 0; i < 20; i++) fresh.advanceClock(ELECTION_US);
   expect(persistEffects(fresh.effects, 'registered')).toEqual([]);
   fresh.receive(5, { type: 'registered', directory: directoryOf(1) });
   expect(persistEffects(fresh.effects, 'registered')).toHaveLength(1);

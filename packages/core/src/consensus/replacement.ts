@@ -219,7 +219,10 @@ export interface NoticeReceiver {
  * Interprets a notice on the newcomer's side (RI42). `admitted`: the notice carries the applicant's new ID.
  * `superseded`: this directory can never take part, so its member must be replaced.
  */
-export function interpretNotice(notice: ReplacementNotice, hostContext: NoticeReceiver): 'admitted' | 'superseded' | null {
+export function interpretNotice(
+  notice: ReplacementNotice,
+  hostContext: NoticeReceiver,
+): 'admitted' | 'superseded' | null {
   if (notice.directory === hostContext.directory) return hostContext.member === null ? 'admitted' : null;
   if (hostContext.member === null || areDifferentClusters(notice.cluster, hostContext.cluster)) return null;
   // A lower ID may come from a peer that has missed this member's admission.

@@ -31,7 +31,7 @@ export class ReplicaContext<Message> extends Archived {
     this.#nowUs = nowUs;
   }
 
-  put(effect: Effect<Message>): void {
+  emit(effect: Effect<Message>): void {
     this.#outbox.put(effect);
   }
 
@@ -41,7 +41,7 @@ export class ReplicaContext<Message> extends Archived {
    */
   persist(record: LogRecord): Mark {
     this.#lastMark++;
-    this.put({ type: 'persist', mark: this.#lastMark, record });
+    this.emit({ type: 'persist', mark: this.#lastMark, record });
     return this.#lastMark;
   }
 
@@ -50,7 +50,7 @@ export class ReplicaContext<Message> extends Archived {
   }
 
   send(to: number, message: Message, after: Mark = 0): void {
-    this.put({ type: 'send', to, message, after });
+    this.emit({ type: 'send', to, message, after });
   }
 
   /** Sends a message that reveals this member's state, once all records written so far are durable. */
@@ -59,7 +59,7 @@ export class ReplicaContext<Message> extends Archived {
   }
 
   reject(id: number, reason: Rejection): void {
-    this.put({ type: 'rejected', id, reason });
+    this.emit({ type: 'rejected', id, reason });
   }
 
   archive(field: Archive): void {

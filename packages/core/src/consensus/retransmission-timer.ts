@@ -30,7 +30,7 @@ export class RetransmissionTimer extends Archived {
   }
 
   /** Called for each response. One response adds at most one heartbeat interval to the responsive time. */
-  onHeard(nowUs: number, heartbeatUs: number): void {
+  onResponse(nowUs: number, heartbeatUs: number): void {
     this.#responsiveUs += Math.min(nowUs - this.#lastResponseUs, heartbeatUs);
     this.#lastResponseUs = nowUs;
   }

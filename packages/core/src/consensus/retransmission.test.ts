@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { ELECTION_US, HEARTBEAT_US, effectsOfType, sendEffects } from './bench.test-support.ts';
+import { ELECTION_US, effectsOfType, HEARTBEAT_US, sendEffects } from './bench.test-support.ts';
 import { PaxosBench } from './paxos/paxos-bench.test-support.ts';
 import { RaftBench } from './raft/raft-bench.test-support.ts';
 
@@ -13,7 +13,7 @@ function sumOverHeartbeats(heartbeat: () => number): number {
 
 describe('large data that a peer has not acknowledged', () => {
   it('is omitted from retransmitted Raft probes, and sent once the peer responds', () => {
-    const leader = new RaftBench().leadCommitted();
+    const leader = new RaftBench().leadAndCommit();
     leader.propose(1, LARGE_COMMAND);
     leader.propose(2);
     leader.persisted();
@@ -28,20 +28,22 @@ describe('large data that a peer has not acknowledged', () => {
     expect(sendEffects(leader.receive(3, conflict), 'append', 3)[0]?.message.entries).toHaveLength(2);
     const retransmitted = sumOverHeartbeats(() => {
       leader.appended(2);
-      return sendEffects(leader.pass(HEARTBEAT_US), 'append', 3).flatMap(({ message }) => message.entries).length;
+      return sendEffects(leader.advanceClock(HEARTBEAT_US), 'append', 3).flatMap(({ message }) => message.entries)
+        .length;
     });
     expect(retransmitted).toBe(0);
     expect(sendEffects(leader.appended(3, 1), 'append', 3)[0]?.message.entries).toHaveLength(2);
   });
 
   it('is retransmitted by a Paxos leader only while the peer responds', () => {
-    const leader = new PaxosBench().leadChosen();
+    const leader = new PaxosBench().leadAndCommit();
     const through = leader.lastIndex;
     leader.propose(1, LARGE_COMMAND);
     leader.persisted();
     const heartbeat = (): number => {
       leader.acceptedBy(2);
-      return sendEffects(leader.pass(HEARTBEAT_US), 'accept', 3).flatMap(({ message }) => message.entries).length;
+      return sendEffects(leader.advanceClock(HEARTBEAT_US), 'accept', 3).flatMap(({ message }) => message.entries)
+        .length;
     };
     expect(sumOverHeartbeats(heartbeat)).toBe(0);
     const heartbeatWithResponse = (): number => {
@@ -60,7 +62,7 @@ describe('large data that a peer has not acknowledged', () => {
     leader.step({ type: 'snapshotRead', to: 3, index: 4, term: 1, offset: 0, data, sizeBytes: 10_000_000 });
     const heartbeat = (): number => {
       leader.appended(2);
-      return effectsOfType(leader.pass(HEARTBEAT_US), 'readSnapshot').length;
+      return effectsOfType(leader.advanceClock(HEARTBEAT_US), 'readSnapshot').length;
     };
     expect(sumOverHeartbeats(heartbeat)).toBe(0);
     const heartbeatWithResponse = (): number => {

@@ -25,7 +25,7 @@ export interface SnapshotReceiverOptions<Message> {
   /** Whether a snapshot at `index` is ahead of this member's commit index. */
   readonly mayInstall: (index: number) => boolean;
   /** Builds the protocol's reply message, adding the sender's term or ballot. */
-  readonly messageOf: (reply: SnapshotReply) => Message;
+  readonly buildReply: (reply: SnapshotReply) => Message;
 }
 
 /**
@@ -56,7 +56,7 @@ export class SnapshotReceiver<Message> extends Archived {
     return this.#installingIndex !== 0;
   }
 
-  need(minIndex: number): void {
+  requireSnapshot(minIndex: number): void {
     this.#minIndex = minIndex;
     this.#nextRequestUs = 0;
   }
@@ -65,7 +65,7 @@ export class SnapshotReceiver<Message> extends Archived {
    * Called at the end of each batch of events. It needs no timer, because each heartbeat from the leader causes a
    * batch.
    */
-  askIfDue(): void {
+  requestIfDue(): void {
     if (this.#minIndex === 0 || this.#isRestoring || this.isInstalling) return;
     const { context, election } = this.#options;
     if (election.role !== 'follower' || election.leader === 0 || context.nowUs < this.#nextRequestUs) return;
@@ -80,7 +80,7 @@ export class SnapshotReceiver<Message> extends Archived {
   onChunk({ index, snapshotTerm: term, offset, data, done }: SnapshotChunk): void {
     if (this.isInstalling || this.#isRestoring) return;
     if (!this.#options.mayInstall(index) && !this.#canRestoreLostState(index)) return this.#reply(index, 0, true);
-    this.#options.context.put({ type: 'storeSnapshot', index, term, offset, data, done });
+    this.#options.context.emit({ type: 'storeSnapshot', index, term, offset, data, done });
   }
 
   onStored({ index, term, nextOffset, whole }: SnapshotStoredEvent): void {
@@ -90,7 +90,7 @@ export class SnapshotReceiver<Message> extends Archived {
     this.#installingIndex = whole && isAhead && election.role === 'follower' ? index : 0;
     const canRestore = this.#canRestoreLostState(index);
     this.#isRestoring = whole && canRestore;
-    if (this.isInstalling || this.#isRestoring) context.put({ type: 'installSnapshot', index, term });
+    if (this.isInstalling || this.#isRestoring) context.emit({ type: 'installSnapshot', index, term });
     this.#reply(index, nextOffset, !isAhead && !canRestore);
   }
 
@@ -103,9 +103,9 @@ export class SnapshotReceiver<Message> extends Archived {
   }
 
   #reply(index: number, nextOffset: number, installed: boolean): void {
-    const { context, election, messageOf } = this.#options;
+    const { context, election, buildReply } = this.#options;
     if (election.leader === 0 || election.leader === context.member) return;
-    context.sendOnceDurable(election.leader, messageOf({ index, nextOffset, installed }));
+    context.sendOnceDurable(election.leader, buildReply({ index, nextOffset, installed }));
   }
 
   archive(field: Archive): void {

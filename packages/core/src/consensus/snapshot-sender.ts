@@ -14,12 +14,12 @@ const ABSENT_TIMEOUTS = 10;
 interface LaggingPeer {
   /** Size of the snapshot. Infinity until it is known. */
   sizeBytes: number;
-  heardUs: number;
+  lastResponseUs: number;
 }
 
 const LAGGING_PEER = record<LaggingPeer>({
   sizeBytes: varintOr(Number.POSITIVE_INFINITY),
-  heardUs: varintOr(Number.NEGATIVE_INFINITY),
+  lastResponseUs: varintOr(Number.NEGATIVE_INFINITY),
 });
 
 /** The snapshots that a leader is sending, one to each peer that needs compacted entries or repairs its store. */
@@ -47,13 +47,13 @@ export class SnapshotSender<Message> extends Archived {
   }
 
   /** Whether the peer is receiving a snapshot instead of entries. */
-  sendsTo(peer: number): boolean {
+  isSendingTo(peer: number): boolean {
     return this.#transfers.has(peer) && !this.#requestedMinIndex.has(peer);
   }
 
   /** Starts a transfer to a peer that needs compacted entries, or reuses the one that the peer has requested. */
   start(peer: number): void {
-    this.#lagging.set(peer, { sizeBytes: Number.POSITIVE_INFINITY, heardUs: Number.NEGATIVE_INFINITY });
+    this.#lagging.set(peer, { sizeBytes: Number.POSITIVE_INFINITY, lastResponseUs: Number.NEGATIVE_INFINITY });
     if (!this.#requestedMinIndex.delete(peer)) this.#begin(peer);
   }
 
@@ -74,14 +74,14 @@ export class SnapshotSender<Message> extends Archived {
   resume(peer: number): void {
     const { nowUs, timing } = this.#context;
     const transfer = this.#transfers.get(peer);
-    if (transfer?.resume(nowUs, timing.electionTimeoutUs) === true) this.#readNextChunks(peer, transfer);
+    if (transfer?.rewindIfStalled(nowUs, timing.electionTimeoutUs) === true) this.#readNextChunks(peer, transfer);
   }
 
   #readNextChunks(peer: number, transfer: SnapshotTransfer): void {
-    const chunks = transfer.index === 0 ? [transfer.first()] : transfer.wanted();
+    const chunks = transfer.index === 0 ? [transfer.first()] : transfer.nextChunks();
     const minIndex = this.#requestedMinIndex.get(peer);
     const to = minIndex === undefined ? { to: peer } : { to: peer, minIndex };
-    for (const chunk of chunks) this.#context.put({ type: 'readSnapshot', ...to, ...chunk });
+    for (const chunk of chunks) this.#context.emit({ type: 'readSnapshot', ...to, ...chunk });
   }
 
   onRead(chunk: SnapshotRead): void {
@@ -99,21 +99,21 @@ export class SnapshotSender<Message> extends Archived {
    * Called for each reply. If a peer was absent and the entries after its snapshot have since been compacted (the log
    * starts at `firstIndex`), the transfer restarts with a newer snapshot.
    */
-  onHeard(peer: number, firstIndex: number): void {
-    this.#transfers.get(peer)?.timer.onHeard(this.#context.nowUs, this.#context.timing.heartbeatUs);
+  onResponse(peer: number, firstIndex: number): void {
+    this.#transfers.get(peer)?.timer.onResponse(this.#context.nowUs, this.#context.timing.heartbeatUs);
     const lagging = this.#lagging.get(peer);
     if (lagging === undefined) return;
     const index = this.#transfers.get(peer)?.index ?? 0;
-    if (this.#isAbsent(lagging) && this.sendsTo(peer) && index > 0 && index + 1 < firstIndex) {
+    if (this.#isAbsent(lagging) && this.isSendingTo(peer) && index > 0 && index + 1 < firstIndex) {
       this.end(peer);
       this.#begin(peer);
     }
-    lagging.heardUs = this.#context.nowUs;
+    lagging.lastResponseUs = this.#context.nowUs;
   }
 
-  #isAbsent({ heardUs }: LaggingPeer): boolean {
+  #isAbsent({ lastResponseUs }: LaggingPeer): boolean {
     const { nowUs, timing } = this.#context;
-    return nowUs - heardUs > ABSENT_TIMEOUTS * timing.electionTimeoutUs;
+    return nowUs - lastResponseUs > ABSENT_TIMEOUTS * timing.electionTimeoutUs;
   }
 
   /** The peer has stored the snapshot up to `nextOffset`. */
@@ -128,12 +128,12 @@ export class SnapshotSender<Message> extends Archived {
    * continues.
    */
   onLogSuffices(peer: number): void {
-    if (this.sendsTo(peer)) this.end(peer);
+    if (this.isSendingTo(peer)) this.end(peer);
   }
 
   end(peer: number): void {
     this.#requestedMinIndex.delete(peer);
-    if (this.#transfers.delete(peer)) this.#context.put({ type: 'closeSnapshot', to: peer });
+    if (this.#transfers.delete(peer)) this.#context.emit({ type: 'closeSnapshot', to: peer });
   }
 
   endAll(): void {
@@ -149,11 +149,11 @@ export class SnapshotSender<Message> extends Archived {
     const { heldBytes } = this.#options;
     let [index, maxBytes] = [through, heldBytes];
     for (const [peer, lagging] of this.#lagging) {
-      const neededIndex = this.sendsTo(peer) ? this.#transfers.get(peer)?.index : getMatchIndex(peer);
+      const neededIndex = this.isSendingTo(peer) ? this.#transfers.get(peer)?.index : getMatchIndex(peer);
       if (neededIndex !== undefined && neededIndex < through) {
         index = Math.min(index, neededIndex);
         if (!this.#isAbsent(lagging)) maxBytes = Math.max(maxBytes, lagging.sizeBytes);
-      } else if (!this.sendsTo(peer)) this.#lagging.delete(peer);
+      } else if (!this.isSendingTo(peer)) this.#lagging.delete(peer);
     }
     return { index, maxBytes: Math.min(maxBytes, MAX_HELD_FACTOR * heldBytes) };
   }

@@ -62,7 +62,7 @@ export class SnapshotTransfer extends Archived {
   }
 
   /** Returns the chunks to read now, which fill the window. */
-  wanted(): ChunkRequest[] {
+  nextChunks(): ChunkRequest[] {
     const { chunkBytes, windowChunks } = this.#options;
     const end = Math.min(this.#sizeBytes, this.#acknowledgedOffset + windowChunks * chunkBytes);
     const chunks: ChunkRequest[] = [];
@@ -110,7 +110,7 @@ export class SnapshotTransfer extends Archived {
    * if all are acknowledged. Returns whether it rewound. A restarted peer may have less than it acknowledged, so its
    * latest reply takes precedence.
    */
-  resume(nowUs: number, stalledAfterUs: number): boolean {
+  rewindIfStalled(nowUs: number, stalledAfterUs: number): boolean {
     const windowBytes = Math.min(this.#sizeBytes, this.#options.windowChunks * this.#options.chunkBytes);
     if (!this.timer.hasExpired(nowUs, stalledAfterUs, windowBytes)) return false;
     this.timer.restart(nowUs);

@@ -40,7 +40,7 @@ export class Window extends Archived {
     this.#bytes += bytes;
   }
 
-  onConfirmed(index: number): void {
+  onAcknowledged(index: number): void {
     while (this.#inFlight[0] !== undefined && this.#inFlight[0].lastIndex <= index) {
       this.#bytes -= this.#inFlight.shift()?.bytes ?? 0;
     }

@@ -37,7 +37,7 @@ describe('a store at index 3', () => {
   function reconcile(snapshotIndex: number, ...entries: readonly Entry[]): Recovered {
     const { checkpoints, complete } = startCheckpoint();
     complete(DONE);
-    return checkpoints.join({ snapshotIndex, entries } as Recovered);
+    return checkpoints.reconcile({ snapshotIndex, entries } as Recovered);
   }
 
   test('starts with a log that contains or directly follows that index', () => {
@@ -59,7 +59,7 @@ test('a checkpoint that fails with ENOSPC is retried after a second', () => {
   const { machine, checkpoints, complete } = startCheckpoint();
   complete(failure('ENOSPC'));
   checkpoints.maybeBegin(SECOND_US - 1, 2);
-  expect([checkpoints.full, checkpoints.busy, machine.durable.index]).toEqual([true, false, 0]);
+  expect([checkpoints.full, checkpoints.isBusy, machine.durable.index]).toEqual([true, false, 0]);
   checkpoints.maybeBegin(SECOND_US, 2);
   complete(DONE);
   expect([checkpoints.full, machine.durable.index]).toEqual([false, 3]);
@@ -78,5 +78,9 @@ test('a peer’s snapshot waits for a checkpoint in progress, and is dropped if 
   expect(storage.stores.size).toBe(2);
   checkpoints.flush();
   expect(complete(failure('ENOSPC'))).toEqual({ type: 'stagingFailed', snapshot });
-  expect([checkpoints.hasPeer, [...storage.stores.keys()], machine.durable.index]).toEqual([false, ['store-0-0'], 3]);
+  expect([checkpoints.hasPeerSnapshot, [...storage.stores.keys()], machine.durable.index]).toEqual([
+    false,
+    ['store-0-0'],
+    3,
+  ]);
 });

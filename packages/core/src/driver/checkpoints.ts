@@ -97,7 +97,7 @@ export class Checkpoints extends Archived {
     return this.#isDiskFull;
   }
 
-  get busy(): boolean {
+  get isBusy(): boolean {
     return this.#job !== 'idle';
   }
 
@@ -108,11 +108,11 @@ export class Checkpoints extends Archived {
 
   /** When to call `maybeBegin` again. */
   get dueUs(): number {
-    return this.busy || this.hasPeer ? Number.POSITIVE_INFINITY : this.#dueUs;
+    return this.isBusy || this.hasPeerSnapshot ? Number.POSITIVE_INFINITY : this.#dueUs;
   }
 
   /** Whether a peer's snapshot is about to replace this state, which makes a checkpoint useless. */
-  get hasPeer(): boolean {
+  get hasPeerSnapshot(): boolean {
     return this.#peerSnapshot !== null;
   }
 
@@ -135,7 +135,7 @@ export class Checkpoints extends Archived {
    * Reconciles the recovered log with the store, so that the replica continues after the store's last entry. Throws
    * `StoreBehindLog` or `LogBehindStore` if entries are missing.
    */
-  join(recovered: Recovered): Recovered {
+  reconcile(recovered: Recovered): Recovered {
     const { index, term } = this.#machine.durable;
     const { snapshotIndex, entries, accepted = [] } = recovered;
     if (index < snapshotIndex) {
@@ -159,7 +159,7 @@ export class Checkpoints extends Archived {
     const machine = this.#machine;
     // Compaction can change the store without an entry.
     const isWritten = machine.appliedIndex() <= machine.durable.index && machine.overlayBytes === 0;
-    if (this.busy || this.hasPeer || isWritten) return;
+    if (this.isBusy || this.hasPeerSnapshot || isWritten) return;
     if (this.#dueUs === Number.POSITIVE_INFINITY) this.#dueUs = nowUs + this.#intervalUs;
     const isOverLimit = !this.#isDiskFull && machine.overlayBytes >= this.#thresholdBytes;
     if (nowUs < this.#dueUs && !isOverLimit) return;
@@ -178,16 +178,16 @@ export class Checkpoints extends Archived {
    * Quarantines the damaged store, unless an operation is in progress or a peer's snapshot is about to replace the
    * store anyway.
    */
-  maybeSetAside(): void {
-    if (this.busy || this.hasPeer) return;
+  maybeQuarantine(): void {
+    if (this.isBusy || this.hasPeerSnapshot) return;
     this.#begin('settingAside');
     this.#machine.setAside?.(this.#pendingToken);
   }
 
   stage(snapshot: SnapshotName): void {
-    assert(!this.hasPeer, 'one snapshot is installed at a time');
+    assert(!this.hasPeerSnapshot, 'one snapshot is installed at a time');
     this.#peerSnapshot = snapshot;
-    if (!this.busy) this.#stage(snapshot);
+    if (!this.isBusy) this.#stage(snapshot);
   }
 
   #stage({ index, term }: SnapshotName): void {
@@ -253,7 +253,7 @@ export class Checkpoints extends Archived {
 
   /** Returns null if the token belongs to another component. Throws `CorruptStore`, or an error after which the member must stop. */
   onDisk(nowUs: number, token: number, result: DiskResult): CheckpointProgress | null {
-    if (!this.busy || token !== this.#pendingToken) return null;
+    if (!this.isBusy || token !== this.#pendingToken) return null;
     const hasFailed = result.type === 'error';
     const job = this.#job;
     const isDamaged = hasFailed && job === 'writing' && result.code === 'CorruptStore';
@@ -285,7 +285,7 @@ export class Checkpoints extends Archived {
   }
 
   #begin(job: Exclude<(typeof JOBS)[number], 'idle'>): void {
-    assert(!this.busy, 'one thing at a time');
+    assert(!this.isBusy, 'one thing at a time');
     this.#job = job;
     this.#pendingToken = this.#nextToken();
   }

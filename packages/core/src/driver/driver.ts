@@ -13,17 +13,17 @@ import { PolderError } from '../base/error.ts';
 import { type Archive, Archived, archivePart, oneOf, orNull, varint } from '../consensus/codecs.ts';
 import type { Effect, Mark, MembershipChange, Replica, ReplicaEvent } from '../consensus/replica.ts';
 import { DEFAULT_TIMING } from '../consensus/timing.ts';
-import { HeldFrames, Log } from '../log/index.ts';
+import { FramesAwaitingSync, Log } from '../log/index.ts';
 import type { DiskOperation, DiskResult } from '../world/world.ts';
 import { decodeFrame, FrameWriter } from './frame.ts';
 import { Health } from './health.ts';
 import type { DriverOptions, DriverStatus } from './options.ts';
 import { PendingRequests } from './pending-requests.ts';
+import { Applier, GROUP, type Group, type Input, rejectEarly } from './queues.ts';
 import { diskError } from './snapshot-file.ts';
 import type { OpenSnapshot } from './snapshots.ts';
 import { type DriverPort, StateKeeper } from './state-keeper.ts';
 import { isDamage } from './store-repair.ts';
-import { Applier, GROUP, type Group, type Input, rejectEarly } from './waiting.ts';
 
 const NEVER = Number.POSITIVE_INFINITY;
 const PHASES = ['opening', 'running', 'stopped'] as const;
@@ -51,7 +51,7 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
   #persistedMark: Mark = 0;
   #nextGroup: Group = { records: [], mark: 0, snapshot: null };
   #groupInFlight: Group | null = null;
-  readonly #heldFrames: HeldFrames;
+  readonly #heldFrames: FramesAwaitingSync;
   readonly #requests: PendingRequests<Result, Query, Answer>;
   readonly #health: Health;
   #malformedFrames = 0;
@@ -60,7 +60,7 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
     super();
     this.#options = options;
     this.#frames = new FrameWriter(options.codec, options.directory);
-    this.#heldFrames = new HeldFrames(options.world.network);
+    this.#heldFrames = new FramesAwaitingSync(options.world.network);
     const { segmentBytes, logRules, durable } = options;
     this.#applier = new Applier(options.stateMachine, () => (durable ?? options.stateMachine).mayApply !== false);
     const reusesMemory = options.world.disk.releasesBytes === true;
@@ -203,7 +203,7 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
       if (this.#phase !== 'running') return;
       this.#stateKeeper.superviseRepair();
       this.#runOrRepair(() => this.#runTimekeeper());
-      this.#stateKeeper.recordIfWanted();
+      this.#stateKeeper.recordIfRequested();
       this.#step({ type: 'flush' });
       this.#runEffects();
       this.#heldFrames.release(this.#persistedMark);
@@ -289,7 +289,8 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
       case 'wake':
         return this.#step({ type: 'tick' });
       case 'propose':
-        if (this.#health.rejectsRequests || this.#stateKeeper.isRepairing) return rejectEarly(input, this.#options.clients);
+        if (this.#health.rejectsRequests || this.#stateKeeper.isRepairing)
+          return rejectEarly(input, this.#options.clients);
         this.#options.observer?.onProposed(input.id);
         return this.#step({ type: 'propose', id: input.id, command: input.command });
       case 'read':
@@ -339,7 +340,7 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
     switch (effect.type) {
       case 'send': {
         const peerReadsCluster = this.#options.readsCluster?.(effect.to) !== false;
-        const frame = this.#frames.frameOf(effect.message, peerReadsCluster ? cluster : undefined);
+        const frame = this.#frames.encode(effect.message, peerReadsCluster ? cluster : undefined);
         return this.#heldFrames.send(effect.to, frame, effect.after, this.#persistedMark);
       }
       case 'persist':

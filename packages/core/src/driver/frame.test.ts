@@ -6,7 +6,7 @@ const MESSAGE: RaftMessage = { type: 'readIndex', boot: 3, batch: 4 };
 
 it('a frame carries the sender’s cluster ID, unless the peer cannot parse it', () => {
   const writer = new FrameWriter(raftCodec, 9);
-  const frames = [2 ** 48, undefined, 0].map((cluster) => writer.frameOf(MESSAGE, cluster));
+  const frames = [2 ** 48, undefined, 0].map((cluster) => writer.encode(MESSAGE, cluster));
   expect(frames.map((frame) => decodeFrame(raftCodec, frame))).toEqual(
     [2 ** 48, undefined, 0].map((cluster) => ({ directory: 9, message: MESSAGE, cluster })),
   );
@@ -14,20 +14,23 @@ it('a frame carries the sender’s cluster ID, unless the peer cannot parse it',
 
 it('a message to several peers is encoded once for each frame format', () => {
   const writer = new FrameWriter(raftCodec, 9);
-  const [first, withoutCluster] = [writer.frameOf(MESSAGE, 7), writer.frameOf(MESSAGE, undefined)];
-  expect(writer.frameOf(MESSAGE, 7)).toBe(first);
-  expect(writer.frameOf(MESSAGE, undefined)).toBe(withoutCluster);
-  expect(writer.frameOf({ ...MESSAGE }, 7)).not.toBe(first);
+  const [first, withoutCluster] = [writer.encode(MESSAGE, 7), writer.encode(MESSAGE, undefined)];
+  expect(writer.encode(MESSAGE, 7)).toBe(first);
+  expect(writer.encode(MESSAGE, undefined)).toBe(withoutCluster);
+  expect(writer.encode({ ...MESSAGE }, 7)).not.toBe(first);
 });
 
 function concat(pieces: readonly Uint8Array[]): Uint8Array {
   return Uint8Array.from(pieces.flatMap((piece) => [...piece]));
 }
 
-it.each([0, 100, 4_096, 70_000])('framePieces produces the same bytes as wrapFrame for a payload of %i bytes', (length) => {
-  const payload = Uint8Array.from({ length }, (_, i) => (i * 31) & 0xff);
-  expect(concat(framePieces(3, payload))).toEqual(wrapFrame(3, payload));
-});
+it.each([0, 100, 4_096, 70_000])(
+  'framePieces produces the same bytes as wrapFrame for a payload of %i bytes',
+  (length) => {
+    const payload = Uint8Array.from({ length }, (_, i) => (i * 31) & 0xff);
+    expect(concat(framePieces(3, payload))).toEqual(wrapFrame(3, payload));
+  },
+);
 
 it('framePieces caches the frame for the same payload and channel', () => {
   const payload = new Uint8Array(5_000).fill(7);

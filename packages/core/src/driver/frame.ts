@@ -26,7 +26,7 @@ export class FrameWriter<Message> {
   }
 
   /** Encodes a message as a frame. Pass undefined as `cluster` for peers that cannot parse a cluster ID. */
-  frameOf(message: Message, cluster: number | undefined): Uint8Array {
+  encode(message: Message, cluster: number | undefined): Uint8Array {
     if (this.#lastMessage?.message !== message) this.#lastMessage = { message, encoded: [] };
     const cached = this.#lastMessage.encoded.find((encoded) => encoded.cluster === cluster);
     if (cached !== undefined) return cached.frame;

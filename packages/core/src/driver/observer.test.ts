@@ -12,9 +12,12 @@ interface Observation {
   readonly timeUs: number;
 }
 
-function createRecorder(observations: Observation[]): (member: number, nowUs: () => number) => DriverObserver<RaftMessage> {
+function createRecorder(
+  observations: Observation[],
+): (member: number, nowUs: () => number) => DriverObserver<RaftMessage> {
   return (member, nowUs) => {
-    const record = (what: string, value: number): void => void observations.push({ member, what, value, timeUs: nowUs() });
+    const record = (what: string, value: number): void =>
+      void observations.push({ member, what, value, timeUs: nowUs() });
     return {
       onProposed: (id) => record('proposed', id),
       onMessage: (from) => record('message', from),
@@ -50,7 +53,8 @@ describe('an observer', () => {
     const index = cluster.member(leader).status()?.lastIndex ?? 0;
     for (const member of [1, 2, 3]) {
       const memberEvents = observations.filter((each) => each.member === member);
-      const findEvent = (what: string): number => memberEvents.findIndex((each) => each.what === what && each.value === index);
+      const findEvent = (what: string): number =>
+        memberEvents.findIndex((each) => each.what === what && each.value === index);
       const durable = memberEvents.findIndex((each, i) => each.what === 'durable' && i > findEvent('appended'));
       expect(findEvent('appended')).toBeGreaterThanOrEqual(0);
       expect(durable).toBeGreaterThan(findEvent('appended'));
@@ -60,7 +64,9 @@ describe('an observer', () => {
       expect(findEvent('committed')).toBeGreaterThan(findEvent('appended'));
       expect(findEvent('committed')).toBeLessThan(findEvent('applied'));
       expect(memberEvents.filter((each) => each.what === 'proposed').length).toBe(member === leader ? 1 : 0);
-      expect(memberEvents.map((each) => each.timeUs)).toEqual(memberEvents.map((each) => each.timeUs).sort((a, b) => a - b));
+      expect(memberEvents.map((each) => each.timeUs)).toEqual(
+        memberEvents.map((each) => each.timeUs).sort((a, b) => a - b),
+      );
     }
   });
 });

@@ -72,7 +72,7 @@ export class SnapshotWriter extends Archived {
     this.#rules = rules;
   }
 
-  get busy(): boolean {
+  get isBusy(): boolean {
     return this.#job !== null;
   }
 
@@ -198,7 +198,7 @@ export class SnapshotReads extends Archived {
     return this.#reads.some((read) => read.token === token);
   }
 
-  uses(index: number): boolean {
+  isInUse(index: number): boolean {
     for (const snapshot of this.#snapshotByPeer.values()) if (snapshot.index === index) return true;
     return this.#reads.some(({ snapshot }) => snapshot.index === index);
   }
@@ -218,7 +218,7 @@ export class SnapshotReads extends Archived {
     this.#reads.push({ token, to, offset, snapshot });
   }
 
-  serve(newest: StoredSnapshot | null): void {
+  serveWaiting(newest: StoredSnapshot | null): void {
     const waiting = [...this.#waiting.values()];
     this.#waiting.clear();
     for (const request of waiting) this.read(request, newest);
@@ -249,7 +249,7 @@ export class SnapshotReads extends Archived {
   }
 
   #takeUnused(): readonly StoredSnapshot[] {
-    const unused = this.#retired.filter(({ index }) => !this.uses(index));
+    const unused = this.#retired.filter(({ index }) => !this.isInUse(index));
     this.#retired = this.#retired.filter((snapshot) => !unused.includes(snapshot));
     return unused;
   }

@@ -24,10 +24,10 @@ describe('log retention', () => {
   it('keeps some entries for peers that are slightly behind, and fewer if they are large (R17)', () => {
     const retention = new Retention({ trailingEntries: 10, trailingBytes: 6_400 }, true);
     for (let index = 1; index <= 50; index++) retention.onApplied(index, 10);
-    expect(retention.through(50)).toBe(40);
+    expect(retention.compactionLimit(50)).toBe(40);
     for (let index = 51; index <= 60; index++) retention.onApplied(index, 3_200);
-    expect(retention.through(60)).toBe(58);
-    expect(retention.through(55)).toBe(55);
+    expect(retention.compactionLimit(60)).toBe(58);
+    expect(retention.compactionLimit(55)).toBe(55);
   });
 
   it('compacts the log early if values are large (R17)', () => {

@@ -42,7 +42,7 @@ export class Retention extends Archived {
   readonly #trailingBytes: number;
   readonly #sampleBytes: number;
   /** Forces a snapshot once this index is applied, regardless of the limits. */
-  wantedIndex = 0;
+  forcedSnapshotIndex = 0;
   #totalBytes = 0;
   /** Samples in ascending order of index. */
   #samples: Sample[] = [{ index: 0, totalBytes: 0 }];
@@ -72,12 +72,12 @@ export class Retention extends Archived {
   isDue(snapshotIndex: number, index: number, costBytes = 0): boolean {
     if (index - snapshotIndex >= this.#snapshotEntries) return true;
     if (index <= snapshotIndex) return false;
-    if (snapshotIndex < this.wantedIndex && index >= this.wantedIndex) return true;
+    if (snapshotIndex < this.forcedSnapshotIndex && index >= this.forcedSnapshotIndex) return true;
     return this.#totalBytes - this.#sampleAt(snapshotIndex).totalBytes >= Math.max(this.#snapshotBytes, costBytes);
   }
 
   /** Returns the last index that may be dropped from memory, now that there is a snapshot at `snapshotIndex`. */
-  through(snapshotIndex: number): number {
+  compactionLimit(snapshotIndex: number): number {
     const sizeLimitSample = this.#samples.findLast(
       ({ totalBytes }) => this.#totalBytes - totalBytes >= this.#trailingBytes,
     );
@@ -97,7 +97,7 @@ export class Retention extends Archived {
   }
 
   archive(field: Archive): void {
-    this.wantedIndex = field(varint, this.wantedIndex);
+    this.forcedSnapshotIndex = field(varint, this.forcedSnapshotIndex);
     this.#totalBytes = field(varint, this.#totalBytes);
     this.#samples = field(list(SAMPLE), this.#samples);
   }

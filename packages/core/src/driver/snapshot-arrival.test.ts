@@ -42,7 +42,7 @@ class Link {
 
   stall(): void {
     this.#nowUs += STALL_US;
-    this.#transfer.resume(this.#nowUs, STALL_US);
+    this.#transfer.rewindIfStalled(this.#nowUs, STALL_US);
     this.#send();
   }
 
@@ -59,7 +59,7 @@ class Link {
   }
 
   #send(): void {
-    const chunks = this.#transfer.wanted();
+    const chunks = this.#transfer.nextChunks();
     this.sent += chunks.length;
     this.#offsets.push(...chunks.map(({ offset }) => offset));
   }

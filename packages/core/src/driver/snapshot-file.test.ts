@@ -15,19 +15,20 @@ function encodeSnapshot(maxBytes: number): Uint8Array {
 
 /** A sink that accepts any bytes. */
 class RecordingSink {
-  readonly taken = new ByteWriter();
+  readonly received = new ByteWriter();
   get whole(): boolean {
-    return this.taken.length === BODY.length;
+    return this.received.length === BODY.length;
   }
   write(bytes: Uint8Array): void {
-    this.taken.raw(bytes);
+    this.received.raw(bytes);
   }
 }
 
 function decodeSnapshot(bytes: Uint8Array, maxBytes = bytes.length): RecordingSink {
   const stage = new RecordingSink();
   const decoder = new SnapshotDecoder(stage);
-  for (let offset = 0; offset < bytes.length; offset += maxBytes) decoder.write(bytes.subarray(offset, offset + maxBytes));
+  for (let offset = 0; offset < bytes.length; offset += maxBytes)
+    decoder.write(bytes.subarray(offset, offset + maxBytes));
   decoder.end();
   expect(decoder.name).toEqual(NAME);
   return stage;
@@ -38,7 +39,7 @@ describe('a snapshot file', () => {
     const bytes = encodeSnapshot(1_000);
     for (let size = 1; size <= bytes.length + 1; size++) {
       expect(encodeSnapshot(size)).toEqual(bytes);
-      expect(decodeSnapshot(bytes, size).taken.finish()).toEqual(BODY);
+      expect(decodeSnapshot(bytes, size).received.finish()).toEqual(BODY);
     }
   });
 

@@ -229,7 +229,8 @@ function encodeTrailer(crc: number): Uint8Array {
 function decodeHeader(bytes: Uint8Array): SnapshotName {
   const reader = new ByteReader(bytes);
   if (reader.u32() !== MAGIC) throw malformedError('it does not begin as a snapshot of Polder’s does');
-  if (reader.u32() !== FORMAT) throw malformedError('it has the format of another version of Polder', 'Use that version.');
+  if (reader.u32() !== FORMAT)
+    throw malformedError('it has the format of another version of Polder', 'Use that version.');
   const [indexLow, indexHigh, termLow, termHigh] = [reader.u32(), reader.u32(), reader.u32(), reader.u32()];
   if (reader.u32() !== crc32c(bytes, 0, HEADER_BYTES - 4)) throw malformedError('its header is damaged');
   return { index: indexHigh * UINT32_RANGE + indexLow, term: termHigh * UINT32_RANGE + termLow };

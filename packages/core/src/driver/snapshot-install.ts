@@ -117,7 +117,7 @@ export class SnapshotArrival extends Archived {
       : null;
   }
 
-  get busy(): boolean {
+  get isBusy(): boolean {
     return this.#incoming !== null;
   }
 
@@ -190,7 +190,7 @@ export class SnapshotArrival extends Archived {
 interface Job {
   readonly name: SnapshotName;
   readonly file: string;
-  readonly opener: SnapshotDecoder;
+  readonly decoder: SnapshotDecoder;
   /** Token of the read in progress. 0 while the loader waits for its sink. */
   token: number;
   /** Size of the file, or -1 if it is not known yet. */
@@ -221,7 +221,7 @@ export class SnapshotLoader extends Archived {
     this.#sink = sink;
   }
 
-  get busy(): boolean {
+  get isBusy(): boolean {
     return this.#job !== null;
   }
 
@@ -235,15 +235,15 @@ export class SnapshotLoader extends Archived {
   }
 
   /** Returns the snapshot that is being loaded if the token is this loader's, otherwise null. */
-  nameOf(token: number): SnapshotName | null {
+  findSnapshotByToken(token: number): SnapshotName | null {
     return this.#job?.token === token ? this.#job.name : null;
   }
 
   begin(name: SnapshotName, file: string, sink: SnapshotSink): void {
     assert(this.#job === null, 'one snapshot is loaded at a time');
     const token = this.#submit({ type: 'size', file });
-    const opener = new SnapshotDecoder(sink);
-    this.#job = { name, file, opener, token, sizeBytes: -1, offset: 0, checksums: [] };
+    const decoder = new SnapshotDecoder(sink);
+    this.#job = { name, file, decoder, token, sizeBytes: -1, offset: 0, checksums: [] };
   }
 
   /** Handles the result of the last disk operation. */
@@ -275,17 +275,17 @@ export class SnapshotLoader extends Archived {
   }
 
   #onPiece(job: Job, bytes: Uint8Array): LoadProgress {
-    job.opener.write(bytes);
+    job.decoder.write(bytes);
     job.checksums.push(crc32c(bytes));
     job.offset += bytes.length;
     const { name, sizeBytes, checksums } = job;
     if (bytes.length > 0 && job.offset < sizeBytes) {
-      if (job.opener.sink.pauses !== true) return this.#read(job);
+      if (job.decoder.sink.pauses !== true) return this.#read(job);
       job.token = 0;
       return WORKING;
     }
-    job.opener.end();
-    const decodedName = job.opener.name;
+    job.decoder.end();
+    const decodedName = job.decoder.name;
     const isExpected = decodedName?.index === name.index && decodedName.term === name.term && job.offset === sizeBytes;
     if (!isExpected) throw new PolderError('MalformedBytes', 'the file holds another snapshot than its name says');
     this.#job = null;
@@ -299,11 +299,11 @@ export class SnapshotLoader extends Archived {
   }
 
   archive(field: Archive): void {
-    const opener = part(() => new SnapshotDecoder(this.#sink()));
+    const decoder = part(() => new SnapshotDecoder(this.#sink()));
     const job = record<Job>({
       name: SNAPSHOT_NAME,
       file: string,
-      opener,
+      decoder,
       token: varint,
       sizeBytes: varintOr(-1),
       offset: varint,
@@ -348,7 +348,7 @@ export class SnapshotInstall extends Archived {
     return this.#loaded;
   }
 
-  get busy(): boolean {
+  get isBusy(): boolean {
     return this.#step !== 'idle';
   }
 
@@ -358,7 +358,7 @@ export class SnapshotInstall extends Archived {
   }
 
   owns(token: number): boolean {
-    return this.#token === token && this.busy;
+    return this.#token === token && this.isBusy;
   }
 
   /** Returns a new stage, which will replace the state. */

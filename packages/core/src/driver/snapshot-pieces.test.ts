@@ -10,7 +10,9 @@ const CORRUPT = expect.objectContaining({ code: 'CorruptSnapshot' });
 test.each([0, 4, 8])('checkPiece accepts intact bytes at offset %i, and throws if any byte has changed', (offset) => {
   expect(() => checkPiece(SNAPSHOT, offset, BYTES.subarray(offset))).not.toThrow();
   for (let position = offset; position < BYTES.length; position++) {
-    expect(() => checkPiece(SNAPSHOT, offset, BYTES.with(position, 0xff).subarray(offset)), `byte ${position}`).toThrow(CORRUPT);
+    expect(() => checkPiece(SNAPSHOT, offset, BYTES.with(position, 0xff).subarray(offset)), `byte ${position}`).toThrow(
+      CORRUPT,
+    );
   }
 });
 

@@ -57,10 +57,10 @@ class Member {
       } as never,
     });
     this.#driver.start();
-    this.work();
+    this.runDisk();
   }
 
-  do(...effects: readonly Effect<never>[]): void {
+  emit(...effects: readonly Effect<never>[]): void {
     for (const effect of effects) this.#emit(effect);
     this.#driver.turn();
   }
@@ -69,10 +69,14 @@ class Member {
    * Completes pending disk operations, and any that they trigger. `prefix` limits this to matching file names, and
    * `until` stops after an operation of that type.
    */
-  work(prefix = '', until: DiskOperation['type'] | null = null): void {
+  runDisk(prefix = '', until: DiskOperation['type'] | null = null): void {
     const isNext = ({ operation }: PendingOperation) =>
       'file' in operation ? operation.file.startsWith(prefix) : prefix !== 'log';
-    for (let index = this.#pendingOperations.findIndex(isNext); index >= 0; index = this.#pendingOperations.findIndex(isNext)) {
+    for (
+      let index = this.#pendingOperations.findIndex(isNext);
+      index >= 0;
+      index = this.#pendingOperations.findIndex(isNext)
+    ) {
       const [next] = this.#pendingOperations.splice(index, 1) as [PendingOperation];
       this.#driver.onDisk(next.token, this.disk.execute(next.operation));
       this.#driver.turn();
@@ -80,7 +84,7 @@ class Member {
     }
   }
 
-  last<Type extends ReplicaEvent<never>['type']>(type: Type) {
+  lastEvent<Type extends ReplicaEvent<never>['type']>(type: Type) {
     return this.events.findLast((event) => event.type === type) as Extract<ReplicaEvent<never>, { type: Type }>;
   }
 }
@@ -91,7 +95,8 @@ const createEntries = (count: number): Entry[] =>
     origin: { member: 1, boot: 1, sequence: i + 1, acknowledgedThrough: i },
     command: encodeKvRequest({ type: 'put', key: utf8(`key ${i}`), value: EMPTY_BYTES }),
   }));
-const persistEffect = (entry: Entry) => ({ type: 'persist', mark: entry.index, record: { type: 'entry', entry } }) as const;
+const persistEffect = (entry: Entry) =>
+  ({ type: 'persist', mark: entry.index, record: { type: 'entry', entry } }) as const;
 const applyEffect = (entry: Entry) => ({ type: 'apply', entry, after: entry.index }) as const;
 
 /**
@@ -100,40 +105,40 @@ const applyEffect = (entry: Entry) => ({ type: 'apply', entry, after: entry.inde
  */
 it("starts no local snapshot until the log has recorded the leader's newer one (R17)", () => {
   const leader = new Member();
-  leader.do(...createEntries(5).map(persistEffect), ...createEntries(5).map(applyEffect));
-  leader.work();
-  leader.do({ type: 'readSnapshot', to: 2, index: 0, offset: 0, lengthMax: 1 << 20 });
-  leader.work();
-  const { index, term, data } = leader.last('snapshotRead');
+  leader.emit(...createEntries(5).map(persistEffect), ...createEntries(5).map(applyEffect));
+  leader.runDisk();
+  leader.emit({ type: 'readSnapshot', to: 2, index: 0, offset: 0, lengthMax: 1 << 20 });
+  leader.runDisk();
+  const { index, term, data } = leader.lastEvent('snapshotRead');
   expect(index).toBe(5);
 
   const member = new Member();
-  member.do(...createEntries(3).map(persistEffect), ...createEntries(3).map(applyEffect));
+  member.emit(...createEntries(3).map(persistEffect), ...createEntries(3).map(applyEffect));
   // The log is slow: it is still writing the entries when the leader's snapshot arrives.
-  member.do({ type: 'storeSnapshot', index, term, offset: 0, data, done: true });
-  member.work('snapshot');
-  expect(member.last('snapshotStored').whole).toBe(true);
-  member.work('log', 'sync');
+  member.emit({ type: 'storeSnapshot', index, term, offset: 0, data, done: true });
+  member.runDisk('snapshot');
+  expect(member.lastEvent('snapshotStored').whole).toBe(true);
+  member.runDisk('log', 'sync');
   // Applying the entries makes a local snapshot due while the log is still recording the leader's.
-  member.work('snapshot');
-  member.work();
-  expect(member.last('snapshotInstalled').index).toBe(5);
-  expect(new Member(member.disk).last('start').recovered.snapshotIndex).toBe(5);
+  member.runDisk('snapshot');
+  member.runDisk();
+  expect(member.lastEvent('snapshotInstalled').index).toBe(5);
+  expect(new Member(member.disk).lastEvent('start').recovered.snapshotIndex).toBe(5);
 });
 
 it('begins no second snapshot until the log has recorded the first, so that each record has its own file (R17)', () => {
   const member = new Member();
-  member.do(...createEntries(3).map(persistEffect), ...createEntries(3).map(applyEffect));
-  member.work('log', 'sync');
+  member.emit(...createEntries(3).map(persistEffect), ...createEntries(3).map(applyEffect));
+  member.runDisk('log', 'sync');
   const laterEntries = createEntries(9).slice(3);
-  member.do(...laterEntries.map(persistEffect), ...laterEntries.map(applyEffect));
+  member.emit(...laterEntries.map(persistEffect), ...laterEntries.map(applyEffect));
   // The first snapshot is written while the log writes the later entries, which then trigger the second snapshot.
-  member.work('snapshot');
-  member.work('log', 'sync');
-  member.work('snapshot');
-  member.work();
+  member.runDisk('snapshot');
+  member.runDisk('log', 'sync');
+  member.runDisk('snapshot');
+  member.runDisk();
   expect(member.events.filter(({ type }) => type === 'compacted')).toHaveLength(2);
-  expect(new Member(member.disk).last('start').recovered.snapshotIndex).toBe(9);
+  expect(new Member(member.disk).lastEvent('start').recovered.snapshotIndex).toBe(9);
 });
 
 it('warns once for each snapshot that cannot be used (R20)', () => {

@@ -116,12 +116,12 @@ export class Snapshots extends Archived {
   }
 
   /** Whether a snapshot is being written, or a peer's is being installed. */
-  get busy(): boolean {
-    return this.#writer.busy || this.#arrival.whole !== null;
+  get isBusy(): boolean {
+    return this.#writer.isBusy || this.#arrival.whole !== null;
   }
 
   get isWriting(): boolean {
-    return this.#writer.busy;
+    return this.#writer.isBusy;
   }
 
   // ── at the start ──────────────────────────────────────────────────────────────────────────────────────────
@@ -155,7 +155,7 @@ export class Snapshots extends Archived {
   #onListed(names: readonly string[]): void {
     this.#listToken = 0;
     // A snapshot is in progress and its files must stay, so cleanup waits until the next start.
-    if (this.#writer.busy || this.#unrecorded !== null || this.#arrival.busy) return;
+    if (this.#writer.isBusy || this.#unrecorded !== null || this.#arrival.isBusy) return;
     const currentFile = this.#newest === null ? '' : snapshotFile(this.#newest.index);
     for (const file of names) {
       if (LEFTOVER_PATTERN.test(file) && file !== currentFile) this.#submit({ type: 'remove', file });
@@ -199,7 +199,7 @@ export class Snapshots extends Archived {
     const isUsable = !this.#hasDurableStore || (this.#newest !== null && this.#newest.index >= logBase);
     if (request.index > 0 || isUsable) return this.#reads.read(request, this.#newest);
     this.#reads.wait(request);
-    if (!this.busy) this.write(open());
+    if (!this.isBusy) this.write(open());
   }
 
   /** Whether snapshot files exist only for peers, because the log refers to a durable store instead. */
@@ -207,13 +207,13 @@ export class Snapshots extends Archived {
     return this.#options.sink !== null;
   }
 
-  serve(): void {
-    this.#reads.serve(this.#newest);
+  serveWaiting(): void {
+    this.#reads.serveWaiting(this.#newest);
   }
 
   close(peer: number): void {
     this.#remove(this.#reads.close(peer));
-    if (this.#hasDurableStore && this.#newest !== null && !this.#reads.uses(this.#newest.index)) this.#replace(null);
+    if (this.#hasDurableStore && this.#newest !== null && !this.#reads.isInUse(this.#newest.index)) this.#replace(null);
   }
 
   // ── snapshots from the leader ──────────────────────────────────────────────────────────────────────────────────────────────
@@ -231,15 +231,15 @@ export class Snapshots extends Archived {
   }
 
   /** Passes the snapshot's next bytes to the sink. */
-  fill(): void {
+  fillSink(): void {
     const { sink } = this.#options;
     const name = this.#arrival.whole;
     assert(sink !== null && name !== null, 'a sink is filled with what is whole');
-    if (this.#loader.busy) this.#loader.resume();
+    if (this.#loader.isBusy) this.#loader.resume();
     else this.#loader.begin(name, ARRIVING_FILE, sink);
   }
 
-  get fillPauses(): boolean {
+  get isFillPaused(): boolean {
     return this.#loader.pauses;
   }
 
@@ -251,8 +251,8 @@ export class Snapshots extends Archived {
   }
 
   /** Whether a peer's snapshot is replacing an in-memory state. */
-  get installs(): boolean {
-    return this.#installer.busy;
+  get isInstalling(): boolean {
+    return this.#installer.isBusy;
   }
 
   /** The peer's snapshot, once it is ready to be recorded in the log. */
@@ -270,7 +270,7 @@ export class Snapshots extends Archived {
 
   /** Returns null if the token belongs to another component. Throws `DiskError` and `CorruptSnapshot`. */
   onDisk(token: number, result: DiskResult): SnapshotProgress | null {
-    const loading = this.#arrival.whole === null ? this.#loader.nameOf(token) : null;
+    const loading = this.#arrival.whole === null ? this.#loader.findSnapshotByToken(token) : null;
     if (loading !== null && result.type === 'error' && result.code === 'ENOENT') throw corruptSnapshot(loading.index);
     const progress = this.#onDisk(token, result);
     if (progress !== null && result.type === 'error') throw diskError(result.code, result.message);
@@ -335,7 +335,9 @@ export class Snapshots extends Archived {
   #buildWarning({ index }: SnapshotName, reason: string): string {
     const isRepeated = this.#rejectedIndex === index;
     this.#rejectedIndex = index;
-    return isRepeated ? '' : `This member needs a snapshot and stays behind until it gets one that it can use: ${reason}`;
+    return isRepeated
+      ? ''
+      : `This member needs a snapshot and stays behind until it gets one that it can use: ${reason}`;
   }
 
   #onLoaded(snapshot: StoredSnapshot): SnapshotProgress {

@@ -82,7 +82,12 @@ describe.each([
 });
 
 describe('the stall detector', () => {
-  const observeCheckpointWait = (detector: StallDetector, fromSeconds: number, toSeconds: number, checkpoint: number): void => {
+  const observeCheckpointWait = (
+    detector: StallDetector,
+    fromSeconds: number,
+    toSeconds: number,
+    checkpoint: number,
+  ): void => {
     for (let second = fromSeconds; second <= toSeconds; second++)
       detector.observe(second * SECOND_US, { log: 0, checkpoint, apply: 0 });
   };

@@ -8,12 +8,12 @@ import type { DiskOperation, DiskResult } from '../world/world.ts';
 import { CHECKPOINT_RULES, type CheckpointProgress, Checkpoints, storeName } from './checkpoints.ts';
 import type { DriverEvent, DriverOptions } from './options.ts';
 import type { ReadChunk } from './own-snapshots.ts';
+import type { Applier, Group } from './queues.ts';
 import { Retention } from './retention.ts';
 import { type SnapshotName, snapshotFile } from './snapshot-file.ts';
 import { emptyProgress, SNAPSHOT_RULES, type StoreProgress } from './snapshot-install.ts';
 import { type OpenSnapshot, type SnapshotOrigin, type SnapshotProgress, Snapshots } from './snapshots.ts';
 import { countMembers, REPAIR_RULES, type RepairRules, StoreRepair, unrepairableError } from './store-repair.ts';
-import type { Applier, Group } from './waiting.ts';
 
 /** Size of the pieces in which snapshots are read and written. */
 const SNAPSHOT_PIECE_BYTES = 256 * 1024;
@@ -117,7 +117,7 @@ export class StateKeeper extends Archived {
     const { stateMachine, durable } = this.#options;
     const log = this.#driver.recovered();
     assert(log !== null, 'the log is open');
-    const recovered = this.#checkpoints?.join(log) ?? log;
+    const recovered = this.#checkpoints?.reconcile(log) ?? log;
     assert(stateMachine.appliedIndex() === recovered.snapshotIndex, 'the state is the snapshot’s');
     // A member creates its store before it appends its first entry, so a new store with existing entries means that the
     // store was lost.
@@ -150,14 +150,14 @@ export class StateKeeper extends Archived {
     const minIndex = this.#repairRules.minIndex(log?.snapshotIndex ?? this.snapshotIndex, stateMachine.appliedIndex());
     this.#repair.begin(this.#nowUs, minIndex, damage.code, memberCount === 0 && this.#options.isListedAlone === true);
     this.#snapshots.onDamage(durable === undefined && log !== null ? log.snapshotFile : null);
-    this.#checkpoints?.maybeSetAside();
+    this.#checkpoints?.maybeQuarantine();
     if (log !== null)
       this.#startReplica(log, { recovered: log, configuration: EMPTY_BYTES, isStateLost: log.snapshotIndex > 0 });
     if (durable === undefined) this.#requestSnapshot();
   }
 
   #requestSnapshot(): void {
-    this.#repair.isSetAside = true;
+    this.#repair.isQuarantined = true;
     this.#driver.step({ type: 'needsSnapshot', minIndex: this.#repair.minIndex });
   }
 
@@ -171,8 +171,8 @@ export class StateKeeper extends Archived {
       if (damage !== null) this.onDamage(damage);
       return;
     }
-    if (!this.#repair.isSetAside) this.#checkpoints?.maybeSetAside();
-    if (this.#snapshots.busy) this.#repair.onProgress(this.#nowUs);
+    if (!this.#repair.isQuarantined) this.#checkpoints?.maybeQuarantine();
+    if (this.#snapshots.isBusy) this.#repair.onProgress(this.#nowUs);
     this.#repair.checkDeadline(this.#nowUs, this.#driver.status().leader !== 0);
   }
 
@@ -232,12 +232,12 @@ export class StateKeeper extends Archived {
   // ── snapshots ─────────────────────────────────────────────────────────────────────────────────────────────
 
   snapshotSoon(): void {
-    this.#retention.wantedIndex = this.#options.stateMachine.appliedIndex();
+    this.#retention.forcedSnapshotIndex = this.#options.stateMachine.appliedIndex();
   }
 
   /** Records the store's checkpoint in the log if `snapshotSoon` has requested it. */
-  recordIfWanted(): void {
-    if (this.snapshotIndex < this.#retention.wantedIndex) this.#maybeRecordStore();
+  recordIfRequested(): void {
+    if (this.snapshotIndex < this.#retention.forcedSnapshotIndex) this.#maybeRecordStore();
   }
 
   maybeSnapshot(isCompacting: boolean): void {
@@ -257,7 +257,7 @@ export class StateKeeper extends Archived {
    * snapshot after a newer one from the leader, and the entries between the two would be missing (zoo rule R17).
    */
   get isTakingSnapshot(): boolean {
-    return this.#snapshots.busy || this.#driver.isRecording();
+    return this.#snapshots.isBusy || this.#driver.isRecording();
   }
 
   #onCheckpoint(progress: CheckpointProgress | null): void {
@@ -268,7 +268,7 @@ export class StateKeeper extends Archived {
       case 'setAside':
         return this.#requestSnapshot();
       case 'flushed':
-        return this.#snapshots.fill();
+        return this.#snapshots.fillSink();
       case 'written':
       case 'staged':
         return this.#maybeRecordStore();
@@ -300,14 +300,14 @@ export class StateKeeper extends Archived {
   #onSnapshot(progress: SnapshotProgress): void {
     switch (progress.type) {
       case 'working':
-        if (this.#snapshots.fillPauses) this.#onCheckpoint(this.#checkpoints?.flush() ?? null);
+        if (this.#snapshots.isFillPaused) this.#onCheckpoint(this.#checkpoints?.flush() ?? null);
         return;
       case 'started':
         return this.#start();
       case 'written':
         if (this.#checkpoints === null) return this.#recordInLog(progress.snapshot, 'own');
         this.#snapshots.adopt(progress.snapshot, 'own');
-        return this.#snapshots.serve();
+        return this.#snapshots.serveWaiting();
       case 'chunk':
         return this.#onChunkRead(progress.chunk);
       case 'stored':
@@ -331,7 +331,8 @@ export class StateKeeper extends Archived {
    */
   #maybeRecordArrived(): void {
     const { arrived } = this.#snapshots;
-    if (arrived !== null && !this.#driver.isRecording() && !this.#snapshots.isWriting) this.#recordInLog(arrived, 'peer');
+    if (arrived !== null && !this.#driver.isRecording() && !this.#snapshots.isWriting)
+      this.#recordInLog(arrived, 'peer');
   }
 
   #onStored(stored: StoreProgress | null): void {
@@ -339,7 +340,8 @@ export class StateKeeper extends Archived {
     this.#driver.step({ type: 'snapshotStored', ...stored });
     this.#driver.drain();
     // The replica did not request an installation, because the state is already ahead of the snapshot.
-    if (stored.whole && !this.#snapshots.installs && this.#checkpoints?.hasPeer !== true) this.#snapshots.drop();
+    if (stored.whole && !this.#snapshots.isInstalling && this.#checkpoints?.hasPeerSnapshot !== true)
+      this.#snapshots.drop();
   }
 
   #recordInLog(snapshot: SnapshotName, purpose: SnapshotOrigin, file = snapshotFile(snapshot.index)): void {
@@ -352,7 +354,7 @@ export class StateKeeper extends Archived {
     if (this.#checkpoints === null) this.#snapshots.adopt(snapshot, purpose);
     this.#driver.compactLog(index);
     if (purpose === 'own') {
-      this.#driver.step({ type: 'compacted', index, term, through: this.#retention.through(index) });
+      this.#driver.step({ type: 'compacted', index, term, through: this.#retention.compactionLimit(index) });
     } else {
       this.#install(snapshot);
     }

@@ -52,7 +52,7 @@ export class StoreRepair extends Archived {
   /** The lowest index of a usable snapshot; 0 if no repair is in progress. */
   minIndex = 0;
   /** Whether the damaged state has been quarantined, which frees its name for the snapshot. */
-  isSetAside = false;
+  isQuarantined = false;
   #reason = '';
   #lastProgressUs = 0;
   /** True until there is evidence that this member has peers. */
@@ -71,7 +71,7 @@ export class StoreRepair extends Archived {
   begin(nowUs: number, minIndex: number, reason: string, mayBeAlone: boolean): void {
     this.#mayBeAlone = mayBeAlone;
     this.minIndex = minIndex;
-    this.isSetAside = false;
+    this.isQuarantined = false;
     this.#reason = reason;
     this.#lastProgressUs = nowUs;
   }
@@ -101,7 +101,7 @@ export class StoreRepair extends Archived {
 
   archive(field: Archive): void {
     this.minIndex = field(varint, this.minIndex);
-    this.isSetAside = field(bool, this.isSetAside);
+    this.isQuarantined = field(bool, this.isQuarantined);
     this.#reason = field(string, this.#reason);
     this.#lastProgressUs = field(varint, this.#lastProgressUs);
     this.#mayBeAlone = field(bool, this.#mayBeAlone);

@@ -57,7 +57,9 @@ export function checkKvRequest(request: KvRequest, limits = DEFAULT_LIMITS): KvE
     case 'put':
     case 'deleteRange':
     case 'txn':
-      return checkOp(request, limits.txnOps, 0) ?? (estimateSize(request) > limits.requestBytes ? 'requestTooLarge' : null);
+      return (
+        checkOp(request, limits.txnOps, 0) ?? (estimateSize(request) > limits.requestBytes ? 'requestTooLarge' : null)
+      );
   }
 }
 

@@ -319,7 +319,8 @@ function decodeInteger(reader: ByteReader): number {
 
 /** Rejects a string, which would otherwise be written as zeros. */
 function encodeBytes(writer: ByteWriter, value: Uint8Array): void {
-  if (!ArrayBuffer.isView(value)) throw invalidRequestError('keys, bounds and values of such a request are Uint8Arrays');
+  if (!ArrayBuffer.isView(value))
+    throw invalidRequestError('keys, bounds and values of such a request are Uint8Arrays');
   writer.bytes(value);
 }
 

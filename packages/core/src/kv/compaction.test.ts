@@ -45,7 +45,9 @@ describe('a compaction', () => {
         for (const revision of [40, 45, 60]) {
           const costsBefore = [slow, quick].map((store) => store.lookedAtBytes);
           const results = [slow, quick].map((store) => store.range(utf8('a'), null, revision, 0));
-          const [slowCost, quickCost] = [slow, quick].map((store, i) => store.lookedAtBytes - (costsBefore[i] as number));
+          const [slowCost, quickCost] = [slow, quick].map(
+            (store, i) => store.lookedAtBytes - (costsBefore[i] as number),
+          );
           expect([results[0], slowCost], `seed ${seed}`).toEqual([results[1], quickCost]);
         }
         expect(computeHash(slow), `seed ${seed}`).toBe(computeHash(quick));

@@ -230,7 +230,7 @@ describe('large values', () => {
       return changes.filter(({ bytes }) => (bytes?.length ?? 0) >= LARGE_VALUE_BYTES).length;
     }
 
-    get storedApart(): number {
+    get largeValueCount(): number {
       return this.storage.engine(FIRST_STORE).tree(LARGE_VALUES_TREE).size;
     }
   }
@@ -259,7 +259,7 @@ describe('large values', () => {
     store.checkpoint('error');
     store.apply(putLarge('in memory'), putLarge('current'), { type: 'compact', revision: 5 });
     store.checkpoint();
-    expect(store.storedApart).toBe(1);
+    expect(store.largeValueCount).toBe(1);
     expect(valueAt(store, 5)).toEqual(largeValue('current'));
   });
 
@@ -280,7 +280,7 @@ describe('large values', () => {
     expect(store.storage.stores.get(FIRST_STORE)?.some(({ changes }) => changes.has(LARGE_VALUES_TREE))).toBe(false);
     store.apply('raise', putLarge('third'));
     store.checkpoint();
-    expect(store.storedApart).toBe(1);
+    expect(store.largeValueCount).toBe(1);
     expect([2, 3, 4].map((revision) => valueAt(store, revision))).toEqual(['first', 'second', 'third'].map(largeValue));
   });
 });

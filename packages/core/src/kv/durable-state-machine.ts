@@ -193,7 +193,8 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
   }
 
   setAside(token: number): void {
-    if (this.#storage.setAside === undefined) throw this.damage ?? new PolderError('CorruptStore', CANNOT_QUARANTINE_MESSAGE);
+    if (this.#storage.setAside === undefined)
+      throw this.damage ?? new PolderError('CorruptStore', CANNOT_QUARANTINE_MESSAGE);
     const opened = this.#currentStore;
     // After a restart, an empty store may have been created in place of a missing one. It must not overwrite the
     // quarantined file.

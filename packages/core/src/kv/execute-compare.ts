@@ -10,7 +10,9 @@ import type { VersionedStore } from './versioned-store.ts';
 export function evaluateCompare(store: VersionedStore, compare: Compare): boolean {
   const to = upperBound(compare.key, compare.rangeEnd);
   const { versions } = store.range(compare.key, to, store.revision, 0);
-  return versions.length === 0 ? compareHoldsForMissingKey(compare) : versions.every((version) => compareHoldsFor(compare, version));
+  return versions.length === 0
+    ? compareHoldsForMissingKey(compare)
+    : versions.every((version) => compareHoldsFor(compare, version));
 }
 
 /** Whether the comparison holds for a missing key, which has version 0 and revision 0, but no value. */

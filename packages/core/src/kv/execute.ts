@@ -11,7 +11,7 @@ import { checkPermission } from './auth/rights.ts';
 import { upperBound } from './bounds.ts';
 import type { KvErrorCode } from './errors.ts';
 import { evaluateCompare } from './execute-compare.ts';
-import { exceedsKeyLimit, toKeyValue, MAX_FOUND_KEYS, range } from './execute-range.ts';
+import { exceedsKeyLimit, MAX_FOUND_KEYS, range, toKeyValue } from './execute-range.ts';
 import { KeyIntervals } from './key-intervals.ts';
 import { executeLease } from './lease/execute.ts';
 import { type LeaseId, NO_LEASE } from './lease/lease.ts';

@@ -130,7 +130,10 @@ export class VersionsWithValues implements OrderedStore<Version> {
 
   #resolveValue(version: Version): Version {
     if (version.value !== LARGE_VALUE_PLACEHOLDER) return version;
-    return withValue(version, defined(this.#values.get(valueKey(version)), 'a marked version has its value'));
+    return withValue(
+      version,
+      defined(this.#values.get(valueKey(version)), 'every placeholder has a value in the large-value store'),
+    );
   }
 }
 

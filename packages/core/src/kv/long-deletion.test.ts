@@ -22,7 +22,7 @@ class Members {
   readonly storage = new MemoryStorage();
   readonly durable = new DurableKvStateMachine({ storage: this.storage });
   readonly memory = new KvStateMachine();
-  readonly witness = new KvStateMachine();
+  readonly reference = new KvStateMachine();
 
   constructor() {
     this.durable.open(1, 'store-0-0');
@@ -49,8 +49,8 @@ class Members {
 
   /** Calls `betweenSteps` after each step of a long deletion. Returns the number of steps. */
   apply(request: KvRequest, betweenSteps: (step: number) => void = () => undefined): number {
-    const entry = toEntry(this.witness.appliedIndex() + 1, request);
-    const expected = this.witness.apply(entry);
+    const entry = toEntry(this.reference.appliedIndex() + 1, request);
+    const expected = this.reference.apply(entry);
     let steps = 0;
     for (const machine of [this.durable, this.memory]) {
       for (steps = 1; !machine.prepare(entry); steps++) betweenSteps(steps);
@@ -60,11 +60,14 @@ class Members {
   }
 
   expectEqual(): void {
-    const bytes = this.witness.openSnapshot().rest();
+    const bytes = this.reference.openSnapshot().rest();
     for (const machine of [this.durable, this.memory]) {
       expect(equalBytes(machine.openSnapshot().rest(), bytes)).toBe(true);
-      expect([machine.sizeBytes(), machine.keyCount()]).toEqual([this.witness.sizeBytes(), this.witness.keyCount()]);
-      expect(machine.versions.operations).toEqual(this.witness.versions.operations);
+      expect([machine.sizeBytes(), machine.keyCount()]).toEqual([
+        this.reference.sizeBytes(),
+        this.reference.keyCount(),
+      ]);
+      expect(machine.versions.operations).toEqual(this.reference.versions.operations);
     }
   }
 }
@@ -110,14 +113,14 @@ describe('a deletion of many keys', () => {
     const members = new Members();
     members.fill();
     members.fill();
-    members.apply({ type: 'compact', revision: members.witness.revision() });
+    members.apply({ type: 'compact', revision: members.reference.revision() });
     expect(members.memory.versions.isCompacting).toBe(true);
     members.apply(deletions[2] as KvRequest, (step) => {
       if (step === 2) for (const machine of [members.durable, members.memory]) machine.openSnapshot().close();
     });
     members.expectEqual();
-    expect(members.memory.versions.past.size).toBe(members.witness.versions.past.size);
-    expect(members.durable.versions.past.size).toBe(members.witness.versions.past.size);
+    expect(members.memory.versions.past.size).toBe(members.reference.versions.past.size);
+    expect(members.durable.versions.past.size).toBe(members.reference.versions.past.size);
   });
 
   it.each([

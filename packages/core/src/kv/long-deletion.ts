@@ -52,12 +52,12 @@ export class LongDeletion {
     const wantsPrevKv = this.#request.type === 'deleteRange' && this.#request.prevKv === true;
     if (wantsPrevKv) for (const version of versions) this.#versions.push(version);
     const last = versions.length < STEP_KEYS ? undefined : versions.at(-1);
-    this.#nextKey = last === undefined || this.isRefused ? null : successor(last.key);
+    this.#nextKey = last === undefined || this.exceedsLimit ? null : successor(last.key);
     return this.#nextKey !== null;
   }
 
   /** Whether the request deletes too many keys. It must then take the normal path, which rejects it. */
-  get isRefused(): boolean {
+  get exceedsLimit(): boolean {
     return this.#request.type === 'deleteRange' && this.#deletedCount > MAX_DELETED_KEYS;
   }
 

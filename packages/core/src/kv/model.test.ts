@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { ByteReader, ByteWriter, compareBytes, equalBytes, text, utf8 } from '../base/bytes.ts';
 import { encodeKvRequest, type KvRequest, type KvResult, KvStateMachine } from './index.ts';
-import { END_OF_GENERATION, createMachineAt } from './revision.test-support.ts';
+import { createMachineAt, END_OF_GENERATION } from './revision.test-support.ts';
 
 /** A version of a key in the naive model; a null value is a deletion. */
 interface Write {

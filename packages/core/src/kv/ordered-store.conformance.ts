@@ -47,9 +47,11 @@ export function* checkOrderedStore(
     else if (kind < 8) remove(target, choices.key());
     else if (kind < 9) removeRange(target, choices.key());
     else if (kind < 10) checkGet(target, choices.key());
-    else if (kind < 13) checkRange(target, choices.bound(), choices.below(4) === 0 ? null : choices.bound(), choices.below(5));
+    else if (kind < 13)
+      checkRange(target, choices.bound(), choices.below(4) === 0 ? null : choices.bound(), choices.below(5));
     else if (kind < 14) yield choices.below(8);
-    else if (subjects.length <= MAX_SNAPSHOTS) subjects.push({ store: target.store.snapshot(), model: target.model.slice() });
+    else if (subjects.length <= MAX_SNAPSHOTS)
+      subjects.push({ store: target.store.snapshot(), model: target.model.slice() });
     else (subjects.splice(1, 1)[0] as StoreUnderTest).store.close();
     assert(target.store.size === target.model.length, 'size is the number of keys');
   }

@@ -15,21 +15,21 @@ const BYTES: ValueCodec<Uint8Array> = {
 
 interface Subject {
   readonly store: OrderedStore<Uint8Array>;
-  readonly around: (choice: number) => void;
+  readonly advanceCommit: (choice: number) => void;
 }
 
-function check({ store, around }: Subject, numbers: readonly number[]): void {
-  for (const choice of checkOrderedStore(store, numbers)) around(choice);
+function check({ store, advanceCommit }: Subject, numbers: readonly number[]): void {
+  for (const choice of checkOrderedStore(store, numbers)) advanceCommit(choice);
 }
 
-const createMemoryStore = (): Subject => ({ store: new MemoryStore<Uint8Array>(), around: () => undefined });
+const createMemoryStore = (): Subject => ({ store: new MemoryStore<Uint8Array>(), advanceCommit: () => undefined });
 
 /** An overlay whose layers are frozen, settled and thawed by the test. */
 function createOverlay(): Subject & { readonly store: OverlayStore<Uint8Array> } {
   const engine = new MemoryEngine(() => undefined);
   const store = new OverlayStore(engine.tree('t'), BYTES);
   let isFrozen = false;
-  const around = (choice: number): void => {
+  const advanceCommit = (choice: number): void => {
     if (!isFrozen) engine.commit(1, { changes: new Map([['t', store.freeze()]]), record: utf8('r') });
     else if (choice === 0) {
       engine.settle('error');
@@ -40,7 +40,7 @@ function createOverlay(): Subject & { readonly store: OverlayStore<Uint8Array> }
     }
     isFrozen = !isFrozen;
   };
-  return { store, around };
+  return { store, advanceCommit };
 }
 
 const SUBJECTS: [string, () => Subject][] = [
@@ -68,11 +68,11 @@ describe('an OrderedStore', () => {
 
 describe('an overlay', () => {
   it('returns frozen changes that say whether their key existed (T2)', () => {
-    const { store, around } = createOverlay();
+    const { store, advanceCommit } = createOverlay();
     store.put(utf8('kept'), utf8('1'));
     store.put(utf8('gone'), utf8('1'));
-    around(1);
-    around(1);
+    advanceCommit(1);
+    advanceCommit(1);
     store.put(utf8('kept'), utf8('2'));
     store.delete(utf8('gone'));
     store.put(utf8('new'), utf8('1'));
@@ -86,12 +86,12 @@ describe('an overlay', () => {
   });
 
   it('takes memory only for changes that the tree does not have yet (T2)', () => {
-    const { store, around } = createOverlay();
+    const { store, advanceCommit } = createOverlay();
     store.put(utf8('key'), new Uint8Array(1_000));
     expect(store.overlayBytes).toBeGreaterThan(1_000);
-    around(1);
+    advanceCommit(1);
     expect(store.activeBytes).toBe(0);
-    around(1);
+    advanceCommit(1);
     expect(store.overlayBytes).toBe(0);
     expect(store.get(utf8('key'))).toEqual(new Uint8Array(1_000));
   });

@@ -24,11 +24,11 @@ interface Cell<Value> {
   /** Null for a deletion. */
   readonly value: Value | null;
   /** Whether the key exists in the older layers or the tree. If it does not, deleting it needs no tombstone. */
-  readonly below: boolean;
+  readonly existsBelow: boolean;
 }
 
 /** The tombstone that all deleted keys share. */
-const DELETED: Cell<never> = { value: null, below: true };
+const DELETED: Cell<never> = { value: null, existsBelow: true };
 
 type Layer<Value> = MemoryStore<Cell<Value>>;
 
@@ -82,9 +82,9 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
 
   put(key: Uint8Array, value: Value): void {
     this.#active.update(key, (old) => {
-      const below = old?.below ?? this.#existsBelow(key);
-      if (old === undefined ? !below : old.value === null) this.#size++;
-      return this.#accountReplacement(key, old, { value, below });
+      const existsBelow = old?.existsBelow ?? this.#existsBelow(key);
+      if (old === undefined ? !existsBelow : old.value === null) this.#size++;
+      return this.#accountReplacement(key, old, { value, existsBelow });
     });
   }
 
@@ -93,7 +93,7 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
     this.#active.update(key, (old) => {
       assert(old === undefined || old.value === null, 'an added key is new');
       this.#size++;
-      return this.#accountReplacement(key, old, { value, below: old?.below ?? false });
+      return this.#accountReplacement(key, old, { value, existsBelow: old?.existsBelow ?? false });
     });
   }
 
@@ -101,14 +101,14 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
     this.#active.update(key, (old) => {
       const previous = old === undefined ? this.#getBelow(key) : (old.value ?? undefined);
       if (previous === undefined) this.#size++;
-      const below = old?.below ?? previous !== undefined;
-      return this.#accountReplacement(key, old, { value: change(previous), below });
+      const existsBelow = old?.existsBelow ?? previous !== undefined;
+      return this.#accountReplacement(key, old, { value: change(previous), existsBelow });
     });
   }
 
   delete(key: Uint8Array): boolean {
     const old = this.#active.get(key);
-    const below = old?.below ?? this.#existsBelow(key);
+    const below = old?.existsBelow ?? this.#existsBelow(key);
     if (old === undefined ? !below : old.value === null) return false;
     this.#size--;
     this.#setCell(key, old, below ? DELETED : null);
@@ -118,7 +118,7 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
   remove(key: Uint8Array): void {
     let isBelow = true;
     this.#active.update(key, (old) => {
-      isBelow = old?.below ?? true;
+      isBelow = old?.existsBelow ?? true;
       return this.#accountReplacement(key, old, DELETED);
     });
     this.#size--;
@@ -145,7 +145,8 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
   countSome(from: Uint8Array, to: Uint8Array | null, maxCount: number): PartialCount {
     // A small tree is counted in full, because skipping needs an extra search.
     const isSubrange = to === null ? compareBytes(from, LOWEST_KEY) > 0 : compareBytes(from, to) < 0;
-    const next = isSubrange && this.#tree.size > SMALL_TREE_FACTOR * maxCount ? this.#tree.skip(from, to, maxCount) : null;
+    const next =
+      isSubrange && this.#tree.size > SMALL_TREE_FACTOR * maxCount ? this.#tree.skip(from, to, maxCount) : null;
     if (next === null) return { count: this.count(from, to), next };
     return { count: maxCount + this.#countLayers(from, next), next };
   }
@@ -156,7 +157,7 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
     for (const layer of [this.#active, ...this.#frozen]) {
       layer.scan(from, to, (_, cell) => {
         if (cell.value === null) count--;
-        else if (!cell.below) count++;
+        else if (!cell.existsBelow) count++;
         return true;
       });
     }
@@ -209,8 +210,8 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
 
   *#encodeChanges(layer: Layer<Value>, memory?: ByteWriter): Generator<Change> {
     for (const cells = layer.cursor(EMPTY_BYTES, null, 'ascending'); cells.key !== null; cells.next()) {
-      const { value, below } = cells.value;
-      yield { key: cells.key, bytes: value === null ? null : this.#codec.encode(value, memory), existed: below };
+      const { value, existsBelow } = cells.value;
+      yield { key: cells.key, bytes: value === null ? null : this.#codec.encode(value, memory), existed: existsBelow };
     }
   }
 
@@ -235,8 +236,8 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
     newer.scan(EMPTY_BYTES, null, (key, cell) => {
       const old = this.#active.get(key);
       const { value } = cell;
-      const below = old?.below ?? cell.below;
-      this.#setCell(key, old, value === null && !below ? null : { value, below });
+      const existsBelow = old?.existsBelow ?? cell.existsBelow;
+      this.#setCell(key, old, value === null && !existsBelow ? null : { value, existsBelow });
       return true;
     });
   }
@@ -246,9 +247,9 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
     for (const value of [this.#size, this.#activeBytes, this.#frozenBytes, this.#frozen.length]) writer.varint(value);
     for (const layer of [this.#active, ...this.#frozen]) {
       writer.varint(layer.size);
-      layer.scan(EMPTY_BYTES, null, (key, { value, below }) => {
+      layer.scan(EMPTY_BYTES, null, (key, { value, existsBelow }) => {
         writer.bytes(key);
-        writer.bool(below);
+        writer.bool(existsBelow);
         writer.bool(value !== null);
         if (value !== null) writer.bytes(this.#codec.encode(value));
         return true;
@@ -271,8 +272,8 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
     const layer: Layer<Value> = new MemoryStore();
     for (let remaining = reader.varint(); remaining > 0; remaining--) {
       const key = reader.bytes();
-      const below = reader.bool();
-      layer.put(key, { value: reader.bool() ? this.#codec.decode(key, reader.bytes()) : null, below });
+      const existsBelow = reader.bool();
+      layer.put(key, { value: reader.bool() ? this.#codec.decode(key, reader.bytes()) : null, existsBelow });
     }
     return layer;
   }

@@ -12,8 +12,8 @@ interface Merge {
   readonly left: Run;
   readonly right: Run;
   readonly pairs: KeyValue[];
-  leftAt: number;
-  rightAt: number;
+  leftIndex: number;
+  rightIndex: number;
 }
 
 /** An incremental merge sort that keeps only the first `maxCount` pairs. */
@@ -47,11 +47,11 @@ export class PairSorter {
     const { left, right, pairs } = merge;
     const end = Math.min(this.#maxCount, left.pairs.length + right.pairs.length);
     for (const stop = Math.min(end, pairs.length + this.#pairsPerStep); pairs.length < stop; ) {
-      const [a, b] = [left.pairs[merge.leftAt], right.pairs[merge.rightAt]];
+      const [a, b] = [left.pairs[merge.leftIndex], right.pairs[merge.rightIndex]];
       const isLeft = b === undefined || (a !== undefined && this.#compare(a, b) <= 0);
       pairs.push((isLeft ? a : b) as KeyValue);
-      if (isLeft) merge.leftAt++;
-      else merge.rightAt++;
+      if (isLeft) merge.leftIndex++;
+      else merge.rightIndex++;
     }
     if (pairs.length < end) return false;
     this.#merge = null;
@@ -79,6 +79,6 @@ export class PairSorter {
     const [left, right] = this.#runs.slice(-2);
     if (left === undefined || right === undefined || (!isLast && left.level > right.level)) return null;
     this.#runs.length -= 2;
-    return { left, right, pairs: [], leftAt: 0, rightAt: 0 };
+    return { left, right, pairs: [], leftIndex: 0, rightIndex: 0 };
   }
 }

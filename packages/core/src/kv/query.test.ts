@@ -57,7 +57,9 @@ beforeAll(() => {
   machine = new KvStateMachine();
   apply({ type: 'leaseGrant', id: LEASE, ttlSeconds: 60 });
   for (let from = 0; from < MANY_KEYS; from += 100) {
-    const success = Array.from({ length: 100 }, (_, index) => put(`k${String(from + index).padStart(5, '0')}`, 'x', LEASE));
+    const success = Array.from({ length: 100 }, (_, index) =>
+      put(`k${String(from + index).padStart(5, '0')}`, 'x', LEASE),
+    );
     apply({ type: 'txn', compare: [], success, failure: [] });
   }
   for (let id = 100; id < 100 + MANY_KEYS; id++) apply({ type: 'leaseGrant', id: BigInt(id), ttlSeconds: 60 });
@@ -92,7 +94,10 @@ describe('a long query', () => {
     const steps = (end: string): number => runToEnd({ type: 'range', key: utf8('k0'), rangeEnd: utf8(end) }).steps;
     expect(steps('k00100')).toBe(0);
     expect(steps('k05900')).toBeGreaterThan(steps('k04000'));
-    const gets: RangeRequest[] = Array.from({ length: 100 }, (_, index) => ({ type: 'range', key: utf8(`k000${index}`) }));
+    const gets: RangeRequest[] = Array.from({ length: 100 }, (_, index) => ({
+      type: 'range',
+      key: utf8(`k000${index}`),
+    }));
     expect(runToEnd({ type: 'txn', compare: [], success: gets, failure: [] }).steps).toBe(0);
   });
 });

@@ -9,7 +9,7 @@ import type { KvErrorCode } from './errors.ts';
 import { execute, type KvState } from './execute.ts';
 import { hasFilter, toKeyValue } from './execute-range.ts';
 import type { CountCache } from './key-count.ts';
-import { runQueryInSteps, checkRevision, type QueryState } from './query-steps.ts';
+import { checkRevision, type QueryState, runQueryInSteps } from './query-steps.ts';
 import { RangeReading } from './range-reading.ts';
 import type { KeyValue, KvRequest, KvResult, OwnRequest, RangeRequest, RangeResponse } from './request.ts';
 import type { VersionsView } from './versioned-store.ts';
@@ -135,7 +135,9 @@ export function runQuery(state: KvState, query: KvRequest, countCache: CountCach
   const { caller, request } = query;
   // For `leaseList`, check only the login here. Permission for each lease's keys is checked while listing.
   const rejection = checkPermission(state, caller, request.type === 'leaseList' ? FOR_USERS : request);
-  return rejection === null ? runAuthorizedQuery(state, request, countCache, caller) : { type: 'error', code: rejection };
+  return rejection === null
+    ? runAuthorizedQuery(state, request, countCache, caller)
+    : { type: 'error', code: rejection };
 }
 
 function runAuthorizedQuery(

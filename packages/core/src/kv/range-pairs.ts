@@ -2,7 +2,7 @@
 import { EMPTY_BYTES } from '../base/bytes.ts';
 import { type KeyRange, successor } from './bounds.ts';
 import type { KvErrorCode } from './errors.ts';
-import { createComparator, hasFilter, toKeyValue, MAX_FOUND_KEYS, passesFilters } from './execute-range.ts';
+import { createComparator, hasFilter, MAX_FOUND_KEYS, passesFilters, toKeyValue } from './execute-range.ts';
 import { PairSorter } from './pair-sorter.ts';
 import type { KeyValue, RangeRequest } from './request.ts';
 import type { StepSize } from './step-size.ts';
@@ -136,7 +136,9 @@ class SortedPairs implements PairSource {
   }
 
   get isDone(): boolean {
-    return this.problem !== null || (this.#sorted !== null && this.#position >= Math.min(this.#sorted.length, this.#limit));
+    return (
+      this.problem !== null || (this.#sorted !== null && this.#position >= Math.min(this.#sorted.length, this.#limit))
+    );
   }
 
   get more(): boolean {

@@ -5,7 +5,7 @@ import { successor } from './bounds.ts';
 import { encodeKvRequest, type KeyValue, type KvRequest, type KvStateMachine, type RangeRequest } from './index.ts';
 import { CountCache } from './key-count.ts';
 import { RangeReading } from './range-reading.ts';
-import { END_OF_GENERATION, createMachineAt } from './revision.test-support.ts';
+import { createMachineAt, END_OF_GENERATION } from './revision.test-support.ts';
 import { STEP, type StepSize } from './step-size.ts';
 
 function apply(machine: KvStateMachine, request: KvRequest): void {
@@ -24,7 +24,12 @@ interface RangeResult {
  * Reads a range in steps. After each step that has found pairs, it also reads the remaining pairs through a second
  * stream and checks that both agree.
  */
-function readInSteps(machine: KvStateMachine, request: RangeRequest, countCache: CountCache, size: StepSize): RangeResult {
+function readInSteps(
+  machine: KvStateMachine,
+  request: RangeRequest,
+  countCache: CountCache,
+  size: StepSize,
+): RangeResult {
   const view = machine.versions.view();
   const reading = new RangeReading(request, view, countCache, size);
   const kvs: KeyValue[] = [];
@@ -114,7 +119,8 @@ describe('a range that is read in steps', () => {
     const makeKey = (index: number): Uint8Array => utf8(`k${String(index).padStart(4, '0')}`);
     for (let index = 0; index < keys; index++) apply(machine, { type: 'put', key: makeKey(index), value: utf8('old') });
     const revision = machine.revision();
-    for (let index = 0; index < keys; index += 2) apply(machine, { type: 'put', key: makeKey(index), value: utf8('new') });
+    for (let index = 0; index < keys; index += 2)
+      apply(machine, { type: 'put', key: makeKey(index), value: utf8('new') });
     const countCache = new CountCache();
     const view = machine.versions.view();
     let visits = 0;
@@ -127,7 +133,9 @@ describe('a range that is read in steps', () => {
         }),
       );
     }
-    const readPage = (from: Uint8Array): { readonly kvs: KeyValue[]; readonly looks: number; readonly count: number } => {
+    const readPage = (
+      from: Uint8Array,
+    ): { readonly kvs: KeyValue[]; readonly looks: number; readonly count: number } => {
       visits = 0;
       const request = { type: 'range', key: from, rangeEnd: utf8('l'), revision, limit: 100 } as const;
       const reading = new RangeReading(request, view, countCache, STEP);

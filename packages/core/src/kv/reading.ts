@@ -16,7 +16,7 @@ const VERSION_COST_BYTES = 100;
 
 export class VersionReader {
   /** Total bytes that `range` and `count` have scanned. */
-  lookedAtBytes = 0;
+  scannedBytes = 0;
 
   /** Returns [from, to) at `revision`, ascending. A `limit` of 0 means no limit. */
   range(view: VersionsView, from: Uint8Array, to: Uint8Array | null, revision: number, limit: number): RangeResult {
@@ -40,12 +40,12 @@ export class VersionReader {
 
   #count(view: VersionsView, from: Uint8Array, to: Uint8Array | null): number {
     const count = view.current.count(from, to);
-    this.lookedAtBytes += count * VERSION_COST_BYTES;
+    this.scannedBytes += count * VERSION_COST_BYTES;
     return count;
   }
 
   #charge(version: Version): void {
-    this.lookedAtBytes += VERSION_COST_BYTES + versionSize(version);
+    this.scannedBytes += VERSION_COST_BYTES + versionSize(version);
   }
 
   #pastRange(
@@ -66,7 +66,11 @@ export class VersionReader {
     view.current.scan(from, to, (key, version) => {
       this.#charge(version);
       if (version.modRevision > revision) return true;
-      for (let other = superseded[next]; other !== undefined && compareBytes(other.key, key) < 0; other = superseded[next]) {
+      for (
+        let other = superseded[next];
+        other !== undefined && compareBytes(other.key, key) < 0;
+        other = superseded[next]
+      ) {
         add(other);
         next++;
       }

@@ -248,7 +248,10 @@ describe('compares', () => {
   test('every compare target works with every operator on an existing key', () => {
     put('a', 'm');
     put('a', 'm');
-    const checkOperators = (buildCompare: (operand: number, result: Compare['result']) => Compare, actual: number): void => {
+    const checkOperators = (
+      buildCompare: (operand: number, result: Compare['result']) => Compare,
+      actual: number,
+    ): void => {
       const results = (operand: number) =>
         (['equal', 'notEqual', 'less', 'greater'] as const).map((result) => succeeds(buildCompare(operand, result)));
       expect(results(actual)).toEqual([true, false, false, false]);
@@ -265,9 +268,13 @@ describe('compares', () => {
   test('a range compare must hold for every key of the range', () => {
     put('a', 'x');
     put('b', 'x');
-    expect(succeeds({ ...keyA, rangeEnd: UNBOUNDED_END, target: 'value', result: 'equal', value: utf8('x') })).toBe(true);
+    expect(succeeds({ ...keyA, rangeEnd: UNBOUNDED_END, target: 'value', result: 'equal', value: utf8('x') })).toBe(
+      true,
+    );
     put('b', 'y');
-    expect(succeeds({ ...keyA, rangeEnd: UNBOUNDED_END, target: 'value', result: 'equal', value: utf8('x') })).toBe(false);
+    expect(succeeds({ ...keyA, rangeEnd: UNBOUNDED_END, target: 'value', result: 'equal', value: utf8('x') })).toBe(
+      false,
+    );
   });
 });
 
@@ -336,7 +343,7 @@ describe('transactions', () => {
     expect(txn([del('a', 'c'), del('b'), putOp('c')])).toMatchObject({ type: 'ok' });
   });
 
-  test("a put may follow an open-ended delete, and may precede a delete in a sibling transaction", () => {
+  test('a put may follow an open-ended delete, and may precede a delete in a sibling transaction', () => {
     put('a', 'old');
     put('b', 'old');
     txn([del('a', '\0'), putOp('b', 'new')]);

@@ -19,7 +19,9 @@ test('blocks are read in their order, and rejected if one is missing or repeated
 
 test('a block is rejected if any byte of its checksum or content has changed', () => {
   for (let offset = 4; offset < first.block.length; offset++) {
-    expect(() => read(first.block.map((byte, i) => (i === offset ? byte ^ 1 : byte))), `byte ${offset}`).toThrow('checksum');
+    expect(() => read(first.block.map((byte, i) => (i === offset ? byte ^ 1 : byte))), `byte ${offset}`).toThrow(
+      'checksum',
+    );
   }
 });
 

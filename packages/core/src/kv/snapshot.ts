@@ -57,9 +57,9 @@ export interface StagedState {
 interface Position {
   section: (typeof SECTIONS)[number];
   /** The last key that was read in the section. */
-  last: Uint8Array;
+  lastKey: Uint8Array;
   /** Number of items that were read in the section. */
-  items: number;
+  itemCount: number;
   crc: number;
   /** The unread remainder of the current block. */
   block: Uint8Array;
@@ -85,7 +85,7 @@ export class KvSnapshotSource implements SnapshotSource {
     this.#head = encodeHead({ scalars, revision, compacted, ...counts });
     this.#reservedBytes = Math.min(PIECE_BYTES, (1 + leases.size + current.size + past.size) * ITEM_BYTES);
     this.#content = new ByteWriter(Math.min(2 * BLOCK_BYTES, this.#reservedBytes));
-    this.#position = { section: 'head', last: EMPTY_BYTES, items: 0, crc: 0, block: EMPTY_BYTES };
+    this.#position = { section: 'head', lastKey: EMPTY_BYTES, itemCount: 0, crc: 0, block: EMPTY_BYTES };
   }
 
   read(maxBytes: number): Uint8Array {
@@ -97,7 +97,7 @@ export class KvSnapshotSource implements SnapshotSource {
   }
 
   close(): void {
-    this.#position = { section: 'end', last: EMPTY_BYTES, items: 0, crc: 0, block: EMPTY_BYTES };
+    this.#position = { section: 'end', lastKey: EMPTY_BYTES, itemCount: 0, crc: 0, block: EMPTY_BYTES };
     this.#view.leases.close();
     this.#view.current.close();
     this.#view.past.close();
@@ -121,8 +121,8 @@ export class KvSnapshotSource implements SnapshotSource {
       content = this.#encodeContent(position);
       if (content.length > 0 && position.section !== 'head') continue;
       position.section = SECTIONS[SECTIONS.indexOf(position.section) + 1] ?? 'end';
-      position.last = EMPTY_BYTES;
-      position.items = 0;
+      position.lastKey = EMPTY_BYTES;
+      position.itemCount = 0;
     }
     if (content.length === 0) return;
     const { block, crc } = encodeBlock(content, position.crc);
@@ -144,19 +144,26 @@ export class KvSnapshotSource implements SnapshotSource {
     }
   }
 
-  #encodeItems<Item>(position: Position, store: OrderedStore<Item>, write: (writer: ByteWriter, item: Item) => void): Uint8Array {
+  #encodeItems<Item>(
+    position: Position,
+    store: OrderedStore<Item>,
+    write: (writer: ByteWriter, item: Item) => void,
+  ): Uint8Array {
     const writer = this.#content;
     writer.clear();
-    store.scan(position.last.length === 0 ? EMPTY_BYTES : successor(position.last), null, (key, item) => {
+    store.scan(position.lastKey.length === 0 ? EMPTY_BYTES : successor(position.lastKey), null, (key, item) => {
       write(writer, item);
-      position.last = key;
-      position.items++;
+      position.lastKey = key;
+      position.itemCount++;
       // A tree verifies its digest when a scan reaches its end, which must happen before the last item is sent.
-      return writer.length < BLOCK_BYTES || position.items === store.size;
+      return writer.length < BLOCK_BYTES || position.itemCount === store.size;
     });
     // A snapshot with missing items could never be loaded, and the owner of a backup would learn that too late.
-    if (writer.length === 0 && position.items !== store.size) {
-      const error = corruptStore('The store', `the tree "${position.section}" has ${position.items} keys instead of ${store.size}`);
+    if (writer.length === 0 && position.itemCount !== store.size) {
+      const error = corruptStore(
+        'The store',
+        `the tree "${position.section}" has ${position.itemCount} keys instead of ${store.size}`,
+      );
       this.#onDamage(error);
       throw error;
     }
@@ -206,7 +213,8 @@ export class KvSnapshotStage implements SnapshotStage {
 
   #add({ versions, leases }: StagedState, version: Version): void {
     const isPast = this.#remainingCurrent === 0;
-    if (isPast && this.#remainingPast === 0) throw malformedSnapshot('it has more versions than its first block announces');
+    if (isPast && this.#remainingPast === 0)
+      throw malformedSnapshot('it has more versions than its first block announces');
     versions.add(version, isPast);
     if (isPast) {
       this.#remainingPast--;
@@ -274,7 +282,8 @@ export class KvSnapshotStage implements SnapshotStage {
     this.#blocks.save(writer);
     writer.bytes(this.#head);
     if (this.#staged === null) return;
-    for (const remaining of [this.#remainingLeases, this.#remainingCurrent, this.#remainingPast]) writer.varint(remaining);
+    for (const remaining of [this.#remainingLeases, this.#remainingCurrent, this.#remainingPast])
+      writer.varint(remaining);
     this.#staged.versions.saveScalars(writer);
   }
 

@@ -189,7 +189,8 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
     const request = decodeKvRequest(entry.command, this.#memoryMode);
     this.#appliedIndex = entry.index;
     const isNew = this.#sessions.admit(entry.origin);
-    const deletion = isNew && this.#pendingDeletion?.deletion.isRefused === false ? this.#pendingDeletion.deletion : null;
+    const deletion =
+      isNew && this.#pendingDeletion?.deletion.exceedsLimit === false ? this.#pendingDeletion.deletion : null;
     if (deletion === null) this.dropPrepared();
     this.#pendingDeletion = null;
     if (!isNew) return null;

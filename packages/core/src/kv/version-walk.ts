@@ -1,7 +1,7 @@
 /** Iterates in bounded steps over the versions that were current in a key range at a given revision. */
 import { compareBytes } from '../base/bytes.ts';
 import { isEmpty, type KeyRange, successor } from './bounds.ts';
-import { beforeGeneration, beforeRevisions, revisionToGeneration, pastKey } from './past-key.ts';
+import { beforeGeneration, beforeRevisions, pastKey, revisionToGeneration } from './past-key.ts';
 import { versionSize } from './reading.ts';
 import type { StepSize } from './step-size.ts';
 import type { Version } from './version.ts';
@@ -82,8 +82,14 @@ export class VersionWalk {
   #nextPast(view: VersionsView, maxCount: number): Version[] {
     const { versions, last } = this.#readCurrent(view, maxCount);
     const found = versions.filter(({ modRevision }) => modRevision <= this.#revision);
-    const [firstGeneration, lastGeneration] = [revisionToGeneration(this.#revision + 1), revisionToGeneration(view.revision)];
-    const maxPerGeneration = Math.max(this.#stepSize.pastEach, Math.floor(this.#stepSize.past / (lastGeneration - firstGeneration + 1)));
+    const [firstGeneration, lastGeneration] = [
+      revisionToGeneration(this.#revision + 1),
+      revisionToGeneration(view.revision),
+    ];
+    const maxPerGeneration = Math.max(
+      this.#stepSize.pastEach,
+      Math.floor(this.#stepSize.past / (lastGeneration - firstGeneration + 1)),
+    );
     let end = last === null ? this.#to : successor(last);
     let stoppedEarly = last !== null;
     for (let generation = firstGeneration; generation <= lastGeneration; generation++) {

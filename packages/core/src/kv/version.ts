@@ -1,7 +1,7 @@
 /** Versions of keys, and how an engine's trees encode them. */
 import { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
-import { LEASE_ID_BYTES, type LeaseId, leaseIdBytes, decodeLeaseId, NO_LEASE } from './lease/lease.ts';
+import { decodeLeaseId, LEASE_ID_BYTES, type LeaseId, leaseIdBytes, NO_LEASE } from './lease/lease.ts';
 import type { OrderedStore } from './ordered-store.ts';
 import type { ValueCodec } from './overlay-store.ts';
 import { readPastKey } from './past-key.ts';

@@ -9,8 +9,8 @@ import { Compaction } from './compaction.ts';
 import { type LeaseId, NO_LEASE } from './lease/lease.ts';
 import { MemoryStore } from './memory-store.ts';
 import type { OrderedStore } from './ordered-store.ts';
-import { revisionToGeneration, pastKey } from './past-key.ts';
-import { type RangeResult, versionSize, VersionReader } from './reading.ts';
+import { pastKey, revisionToGeneration } from './past-key.ts';
+import { type RangeResult, VersionReader, versionSize } from './reading.ts';
 import type { Version, VersionStores } from './version.ts';
 import type { RecentChanges } from './watch/recent-changes.ts';
 
@@ -89,7 +89,7 @@ export class VersionedStore implements VersionsView {
    * same amount on all members.
    */
   get lookedAtBytes(): number {
-    return this.#reader.lookedAtBytes;
+    return this.#reader.scannedBytes;
   }
 
   get current(): OrderedStore<Version> {
@@ -224,7 +224,10 @@ export class VersionedStore implements VersionsView {
    */
   compact(revision: number): void {
     assert(this.#changeCount === 0, 'no compaction inside a transaction');
-    assert(revision > this.#compactedRevision && revision <= this.#revision, 'compaction moves forward, not into the future');
+    assert(
+      revision > this.#compactedRevision && revision <= this.#revision,
+      'compaction moves forward, not into the future',
+    );
     this.#compaction.begin(this.#compactedRevision);
     this.#compactedRevision = revision;
     this.continueCompaction();
@@ -309,7 +312,8 @@ export class StagedVersions {
     const key = isPast ? pastKey(revisionToGeneration(endRevision), version.key, modRevision, sub) : version.key;
     if (compareBytes(this.#lastKey, key) >= 0) throw malformedError('its keys are out of order');
     if (!isPast && version.value === null) throw malformedError('a current version is a tombstone');
-    if (Math.max(modRevision, endRevision) > this.revision) throw malformedError('a version is newer than its revision');
+    if (Math.max(modRevision, endRevision) > this.revision)
+      throw malformedError('a version is newer than its revision');
     if (isPast ? endRevision < modRevision : endRevision !== 0)
       throw malformedError('a version ends at an impossible revision');
     (isPast ? this.stores.past : this.stores.current).put(key, version);

@@ -46,14 +46,18 @@ export class VersionsHash {
     const section = SECTIONS[this.#sectionIndex];
     if (section === undefined) return false;
     let remainingBytes = maxBytes;
-    this.#view[section].scan(this.#lastKey.length === 0 ? EMPTY_BYTES : successor(this.#lastKey), null, (key, version) => {
-      const isIncluded = version.modRevision <= this.#revision && !isCompacted(version, this.#view.compacted);
-      if (isIncluded) this.value = (this.value + hashVersion(version)) >>> 0;
-      this.#lastKey = key;
-      this.#versionCount++;
-      remainingBytes -= VERSION_BYTES + key.length + (version.value?.length ?? 0);
-      return remainingBytes > 0;
-    });
+    this.#view[section].scan(
+      this.#lastKey.length === 0 ? EMPTY_BYTES : successor(this.#lastKey),
+      null,
+      (key, version) => {
+        const isIncluded = version.modRevision <= this.#revision && !isCompacted(version, this.#view.compacted);
+        if (isIncluded) this.value = (this.value + hashVersion(version)) >>> 0;
+        this.#lastKey = key;
+        this.#versionCount++;
+        remainingBytes -= VERSION_BYTES + key.length + (version.value?.length ?? 0);
+        return remainingBytes > 0;
+      },
+    );
     if (remainingBytes > 0) {
       // A member that has lost keys must detect that itself, before its hash mismatch stops the whole cluster.
       const { size } = this.#view[section];

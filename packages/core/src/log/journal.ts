@@ -41,7 +41,7 @@ const HELD_FRAME = record<HeldFrame>({ to: varint, frame: bytes, after: varint }
  * Holds each outgoing message until the records that it depends on are durable. Its owner calls `release` after each
  * sync.
  */
-export class HeldFrames extends Archived {
+export class FramesAwaitingSync extends Archived {
   readonly #network: Network;
   #held: HeldFrame[] = [];
 
@@ -85,13 +85,13 @@ export class Journal extends Archived {
   #isWritingGroup = false;
   /** The index to compact through once the current group is durable. */
   #compactThrough = 0;
-  readonly #frames: HeldFrames;
+  readonly #frames: FramesAwaitingSync;
 
   constructor(options: JournalOptions) {
     super();
     const { segmentBytes, rules } = options;
     this.#options = options;
-    this.#frames = new HeldFrames(options.world.network);
+    this.#frames = new FramesAwaitingSync(options.world.network);
     this.#log = new Log({
       submit: (operation) => this.#submit(operation),
       reusesMemory: options.world.disk.releasesBytes === true,

@@ -161,7 +161,11 @@ export class Log extends Archived {
 
   /** Returns false if the token does not belong to this log. */
   onDisk(token: number, result: DiskResult): boolean {
-    const queue = this.#mainQueue.owns(token) ? this.#mainQueue : this.#removalQueue.owns(token) ? this.#removalQueue : null;
+    const queue = this.#mainQueue.owns(token)
+      ? this.#mainQueue
+      : this.#removalQueue.owns(token)
+        ? this.#removalQueue
+        : null;
     if (queue === null) return false;
     if (this.#state === 'failed') {
       queue.advance();
@@ -389,7 +393,8 @@ export class Log extends Archived {
    * Returns the buffer for the next batch. If the previous batch made it grow, it is replaced to release the memory.
    */
   #reuseBuffer(): ByteWriter | null {
-    if (this.#batchBuffer !== null && this.#batchBuffer.capacity > BATCH_BUFFER_BYTES) this.#batchBuffer = new ByteWriter(BATCH_BUFFER_BYTES);
+    if (this.#batchBuffer !== null && this.#batchBuffer.capacity > BATCH_BUFFER_BYTES)
+      this.#batchBuffer = new ByteWriter(BATCH_BUFFER_BYTES);
     this.#batchBuffer?.rewind();
     return this.#batchBuffer;
   }

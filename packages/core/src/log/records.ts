@@ -49,7 +49,7 @@ export const logRecordCodec: Codec<LogRecord> = {
   decode: (reader) => {
     const record = readRecord(reader);
     if (record.type !== 'boot') return record;
-    throw new PolderError('MalformedBytes', 'A record of a start is where only records of a replica can be.');
+    throw new PolderError('MalformedBytes', 'Found a boot record where only replica records are allowed.');
   },
 };
 

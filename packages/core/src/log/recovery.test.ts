@@ -83,7 +83,9 @@ describe('recovery rejects', () => {
   });
 
   test('an unknown record in the last batch, instead of truncating it as a torn write', () => {
-    expect(() => recover(new SegmentBuilder().add(entry(1), 'garbage').bytes)).toThrow(corruptLogWith('cannot be understood'));
+    expect(() => recover(new SegmentBuilder().add(entry(1), 'garbage').bytes)).toThrow(
+      corruptLogWith('cannot be understood'),
+    );
   });
 
   test('a segment of a later format, instead of dropping it as a torn write', () => {

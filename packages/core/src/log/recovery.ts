@@ -236,9 +236,11 @@ export class Recovery extends Archived {
     if (first === undefined) return;
     const entryAtIndex = this.#entries[index - first.index];
     const next = this.#entries[index + 1 - first.index];
-    const matchesSnapshot = entryAtIndex !== undefined ? entryAtIndex.term === term : next !== undefined && next.term >= term;
+    const matchesSnapshot =
+      entryAtIndex !== undefined ? entryAtIndex.term === term : next !== undefined && next.term >= term;
     // If the log starts after the snapshot, only the entries up to `index` are known to be obsolete.
-    this.#entries = matchesSnapshot || first.index > index + 1 ? this.#entries.filter((entry) => entry.index > index) : [];
+    this.#entries =
+      matchesSnapshot || first.index > index + 1 ? this.#entries.filter((entry) => entry.index > index) : [];
   }
 
   #decode(batch: Batch, decode: () => void): void {

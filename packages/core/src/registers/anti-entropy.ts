@@ -26,7 +26,7 @@ import type { Mark } from '../consensus/replica.ts';
 import type { Cursor, Participation, RegisterMessage } from './message.ts';
 import { COLLECTED_TOMBSTONE, type CollectedTombstone, formatDot } from './record.ts';
 import type { OnDurable, RegistersContext } from './registers-context.ts';
-import { covers, type Dot, includes, VECTOR_CLOCK, VERSION, type Version } from './version.ts';
+import { covers, type Dot, dominatesOrEquals, VECTOR_CLOCK, VERSION, type Version } from './version.ts';
 
 const FEED_START: Cursor = { life: 0, at: 0 };
 /** Maximum number of feed epochs (renumberings of the change feed) in one boot. */
@@ -100,7 +100,7 @@ export class AntiEntropy extends Archived {
   }
 
   /** Whether every peer knows this directory. */
-  get boundEverywhere(): boolean {
+  get isBoundEverywhere(): boolean {
     return [...this.#peers.values()].every(({ bound }) => bound);
   }
 
@@ -131,8 +131,8 @@ export class AntiEntropy extends Archived {
 
   /** Returns the voters that are known to count in the current epoch's quorums. */
   voting(): number[] {
-    const { store, voters, member, isMoving } = this.#context;
-    if (isMoving) return [];
+    const { store, voters, member, isChangingMembership } = this.#context;
+    if (isChangingMembership) return [];
     return voters.filter((id) => (id === member ? store.joined : this.#peer(id).joined === 'now'));
   }
 
@@ -182,8 +182,8 @@ export class AntiEntropy extends Archived {
   }
 
   /** Retransmits a durable version until every peer has acknowledged it. */
-  remember(version: Version): void {
-    if (this.#context.rules.exchanges) this.#hints.remember(version);
+  storeHints(version: Version): void {
+    if (this.#context.rules.exchanges) this.#hints.add(version);
   }
 
   onPush(from: number, version: Version): void {
@@ -209,7 +209,7 @@ export class AntiEntropy extends Archived {
 
   #pull(id: number, { cursor }: Peer): void {
     const { store, now, clockSkew } = this.#context;
-    clockSkew.onAsked(id, now);
+    clockSkew.onRequestSent(id, now);
     const [seen, bindings] = [store.vector, this.#context.bindings()];
     this.#context.send(id, {
       type: 'pull',
@@ -217,7 +217,7 @@ export class AntiEntropy extends Archived {
       bindings,
       cursor,
       wallMs: now.wallMs,
-      joined: this.#context.store.part,
+      joined: this.#context.store.participation,
     });
   }
 
@@ -237,7 +237,7 @@ export class AntiEntropy extends Archived {
       versions: page.versions,
       vector: page.last ? store.vector : null,
       collected: store.collectedThrough,
-      joined: this.#context.store.part,
+      joined: this.#context.store.participation,
       askedMs: wallMs,
       wallMs: now.wallMs,
     });
@@ -253,7 +253,7 @@ export class AntiEntropy extends Archived {
     const newVersions = delta.versions.filter((version) => !store.knows(version));
     for (const { tag } of newVersions) this.#context.observeTag(tag);
     store.noteCollected(delta.collected);
-    const vector = delta.vector === null || includes(store.vector, delta.vector) ? null : delta.vector;
+    const vector = delta.vector === null || dominatesOrEquals(store.vector, delta.vector) ? null : delta.vector;
     if (newVersions.length > 0 || vector !== null) {
       this.#context.persist({ type: 'install', versions: newVersions, vector }, { type: 'nothing' }, this.#onDurable);
     }
@@ -283,7 +283,7 @@ export class AntiEntropy extends Archived {
    * Whether this directory can recognize a stale version from this peer. A tombstone may have been collected before the
    * directory existed, so it must first catch up with the peer (zoo rule G13).
    */
-  canJudge(from: number): boolean {
+  canDetectStale(from: number): boolean {
     return this.#context.store.hasJoined || this.#peer(from).fetched;
   }
 
@@ -305,14 +305,14 @@ export class AntiEntropy extends Archived {
       counters.foreignJoins++;
       return;
     }
-    if (store.binding(from) === directory) {
+    if (store.boundDirectory(from) === directory) {
       this.welcome(from);
       // A peer that lost its log's tail may have no directory id for this member, or an outdated one. It ignores the
       // response until it learns the current id.
       if (knownDirectory !== this.#context.directory && this.#peer(from).bound) this.join(from, 0);
       return;
     }
-    if (store.binding(from) !== 0 && !this.#hasValidNonce(from, directory, proof)) return;
+    if (store.boundDirectory(from) !== 0 && !this.#hasValidNonce(from, directory, proof)) return;
     this.#context.persist({ type: 'bind', member: from, directory }, { type: 'bound', to: from }, this.#onDurable);
   }
 
@@ -340,7 +340,7 @@ export class AntiEntropy extends Archived {
   }
 
   welcome(to: number): void {
-    this.#context.send(to, { type: 'bound', joined: this.#context.store.part });
+    this.#context.send(to, { type: 'bound', joined: this.#context.store.participation });
     // The peer may have been down, or in an earlier epoch, when this member announced itself.
     if (!this.#peer(to).bound) this.join(to, 0);
   }
@@ -352,13 +352,13 @@ export class AntiEntropy extends Archived {
     peer.bound = true;
     // A new directory must fetch everything that the peer has as of now, so restart at the beginning of its feed.
     if (!this.#context.store.hasJoined) peer.cursor = FEED_START;
-    if (this.#context.store.binding(from) !== 0) this.#pull(from, peer);
+    if (this.#context.store.boundDirectory(from) !== 0) this.#pull(from, peer);
   }
 
   /** Starts counting in quorums once this directory has every write that its member or earlier voters acknowledged. */
   #maybeJoin(): void {
-    const { store, rules, isMoving, membership } = this.#context;
-    if (store.joined || this.#isJoining || isMoving) return;
+    const { store, rules, isChangingMembership, membership } = this.#context;
+    if (store.joined || this.#isJoining || isChangingMembership) return;
     const mustFetch = rules.joinsFirst && (membership.epoch === 0 || rules.fetchesAfterMove);
     if (mustFetch && !this.#hasFetchedEnough()) return;
     this.#context.persist({ type: 'joined', collected: store.collectedThrough }, { type: 'nothing' }, this.#onDurable);
@@ -373,7 +373,7 @@ export class AntiEntropy extends Archived {
     const { store, member, members, voters, peers, membership } = this.#context;
     const { before } = membership;
     const getParticipation = (id: number): Participation => {
-      if (id === member) return store.part;
+      if (id === member) return store.participation;
       const peer = this.#peers.get(id);
       return peer?.fetched === true ? peer.fetchedAs : 'never';
     };
@@ -384,7 +384,8 @@ export class AntiEntropy extends Archived {
     // A lost directory of this member may have counted in quorums in this epoch.
     const isReplaced = !store.hasJoined && voters.includes(member);
     const hasVotes = !isReplaced || count(voters, ['now', 'before', 'earlier']) >= blockingCount(voters);
-    if (hasVotes && completeSources > 0 && completeSources + count(before, ['earlier']) >= blockingCount(before)) return true;
+    if (hasVotes && completeSources > 0 && completeSources + count(before, ['earlier']) >= blockingCount(before))
+      return true;
     // Too few members have joined, and they may have lost versions too, so fetch from all peers.
     return peers.every((id) => this.#peer(id).fetched) && before.every((id) => members.includes(id));
   }
@@ -427,7 +428,7 @@ export class AntiEntropy extends Archived {
     if (this.#pendingCollection === null) {
       const tombstones = store.tombstones(cut.seenByAll);
       if (tombstones.length > 0) this.#pendingCollection = { tombstones, target: cut.seenByAny };
-    } else if (includes(cut.seenByAll, this.#pendingCollection.target)) {
+    } else if (dominatesOrEquals(cut.seenByAll, this.#pendingCollection.target)) {
       const { tombstones } = this.#pendingCollection;
       this.#pendingCollection = null;
       this.#remove(tombstones);
@@ -454,7 +455,10 @@ export class AntiEntropy extends Archived {
  * it never received.
  */
 function computeFeedId({ boot, startedMs, store }: RegistersContext): number {
-  return ((boot % BOOT_MODULUS) * START_TIME_MODULUS_MS + (startedMs % START_TIME_MODULUS_MS)) * MAX_FEED_EPOCHS + store.feedEpoch;
+  return (
+    ((boot % BOOT_MODULUS) * START_TIME_MODULUS_MS + (startedMs % START_TIME_MODULUS_MS)) * MAX_FEED_EPOCHS +
+    store.feedEpoch
+  );
 }
 
 function newPeer(): Peer {
@@ -506,7 +510,7 @@ class Hints extends Archived {
   }
 
   /** Keeps a version that was just sent to every peer. */
-  remember(version: Version): void {
+  add(version: Version): void {
     for (const peer of this.#context.peers) this.#storeHint(peer, version);
   }
 

@@ -164,7 +164,7 @@ export class Audit extends Archived {
 
   #currentByTag(): Version[] {
     const { store } = this.#context;
-    return store.current().sort((a, b) => compareTags(a.tag, b.tag) || (a.key < b.key ? -1 : 1));
+    return store.currentVersions().sort((a, b) => compareTags(a.tag, b.tag) || (a.key < b.key ? -1 : 1));
   }
 
   archive(field: Archive): void {

@@ -2,10 +2,10 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ByteReader, ByteWriter, utf8 } from '../base/bytes.ts';
 import { DottedVersionVectorSet, VectorClock } from '../clocks/index.ts';
-import { seeded } from '../verification/simulation/world/disk.test-support.ts';
+import { createSeededRandom } from '../verification/simulation/world/disk.test-support.ts';
 import { SimulatedDisk } from '../verification/simulation/world/disk.ts';
 import { Machine } from './machine.test-support.ts';
-import { decodeRegisterRecord, formatDot, encodeRegisterRecord, initialRecord, type RegisterRecord } from './record.ts';
+import { decodeRegisterRecord, encodeRegisterRecord, formatDot, initialRecord, type RegisterRecord } from './record.ts';
 import { REGISTER_RULES } from './rules.ts';
 import { Store } from './store.ts';
 import { formatOrigin, type Sibling, type SiblingSet, type Version } from './version.ts';
@@ -34,12 +34,18 @@ function generateVersions(randoms: readonly number[]): Version[] {
     const dependencies = depends
       ? VectorClock.from([[ORIGINS[other] as string, last[other] as number]])
       : VectorClock.empty;
-    const tag = { time: { physicalMs: 1_000 + i, logical: 0 }, member: originIndex + 1, incarnation: (originIndex + 1) * 10, boot: 1 };
+    const tag = {
+      time: { physicalMs: 1_000 + i, logical: 0 },
+      member: originIndex + 1,
+      incarnation: (originIndex + 1) * 10,
+      boot: 1,
+    };
     const version = { tag, dot: { origin, sequence: last[originIndex] as number }, dependencies };
     const value = utf8(String(i));
     if (draw % 7 > 2) return { ...version, key: `k${draw % 2}`, value: draw % 3 === 0 ? null : value, siblings: null };
     const key = `s${draw % 2}`;
-    const existing = sets.get(`${key} ${draw % 4 === 0 ? originIndex : 'all'}`) ?? DottedVersionVectorSet.empty<Sibling>();
+    const existing =
+      sets.get(`${key} ${draw % 4 === 0 ? originIndex : 'all'}`) ?? DottedVersionVectorSet.empty<Sibling>();
     const seen = draw % 3 === 0 ? existing.join() : VectorClock.empty;
     const siblings = draw % 5 < 2 ? existing.discard(existing.join()) : existing.update(seen, origin, { tag, value });
     for (const scope of [originIndex, 'all']) {
@@ -53,9 +59,9 @@ function generateVersions(randoms: readonly number[]): Version[] {
 class Model {
   store = new Store(REGISTER_RULES);
   /** Records applied since the checkpoint started. */
-  later: RegisterRecord[] = [];
+  laterRecords: RegisterRecord[] = [];
   pieces: RegisterRecord[] = [];
-  before: unknown = null;
+  stateAtStart: unknown = null;
   readonly #waiting: Version[];
 
   constructor(waiting: Version[]) {
@@ -64,7 +70,7 @@ class Model {
     if (waiting.length % 2 === 1 && initial !== null) this.#log(initial);
   }
 
-  do({ does, pick, sizeBytes }: Step): void {
+  run({ does, pick, sizeBytes }: Step): void {
     switch (does) {
       case 'install': {
         const [version] = this.#waiting.splice(pick % Math.max(1, this.#waiting.length), 1);
@@ -114,9 +120,9 @@ class Model {
   }
 
   #begin(): void {
-    this.later = [];
+    this.laterRecords = [];
     this.pieces = [];
-    this.before = durableState(this.store);
+    this.stateAtStart = durableState(this.store);
     this.store.beginCheckpoint();
   }
 
@@ -127,7 +133,7 @@ class Model {
 
   #log(record: RegisterRecord): void {
     this.store.apply(record);
-    this.later.push(roundTrip(record));
+    this.laterRecords.push(roundTrip(record));
   }
 }
 
@@ -185,12 +191,12 @@ describe('a checkpoint of the registers', () => {
         fc.array(step, { minLength: 20, maxLength: 80 }),
         (randoms, steps) => {
           const model = new Model(generateVersions(randoms));
-          for (const each of steps) model.do(each);
+          for (const each of steps) model.run(each);
           model.finish();
           const restored = new Store(REGISTER_RULES);
           for (const piece of model.pieces) restored.apply(piece);
-          expect(durableState(restored)).toEqual(model.before);
-          for (const record of model.later) restored.apply(record);
+          expect(durableState(restored)).toEqual(model.stateAtStart);
+          for (const record of model.laterRecords) restored.apply(record);
           expect(durableState(restored)).toEqual(durableState(model.store));
         },
       ),
@@ -216,10 +222,10 @@ describe('a checkpoint of the registers', () => {
     for (let i = 0; i < 500; i++) write(i, `k${i}`);
     const before = durableState(model.store);
     const epoch = model.store.feedEpoch;
-    model.do({ does: 'begin', pick: 0, sizeBytes: 0 });
+    model.run({ does: 'begin', pick: 0, sizeBytes: 0 });
     for (let i = 500; model.store.isCheckpointing; i++) {
       for (let j = 0; j < 20; j++) write(i * 20 + j, `k${(i * 20 + j) % 500}`);
-      model.do({ does: 'read', pick: 0, sizeBytes: 2_000 });
+      model.run({ does: 'read', pick: 0, sizeBytes: 2_000 });
     }
     expect(model.store.feedEpoch).toBeGreaterThan(epoch);
     const sizes = model.pieces.map((piece) => encodeRegisterRecord(piece).length);
@@ -236,7 +242,7 @@ describe('the log of the registers', () => {
   it('a crash at any moment, even during a checkpoint, loses no acknowledged write (REG18, R20, R29)', () => {
     let [checkpoints, removals] = [0, 0];
     for (let seed = 1; seed <= 120; seed++) {
-      const randoms = seeded(seed, 1);
+      const randoms = createSeededRandom(seed, 1);
       const disk = new SimulatedDisk();
       const acknowledged = new Map<string, number>();
       let [written, nowMs] = [0, 1_000];
@@ -248,10 +254,10 @@ describe('the log of the registers', () => {
             machine.write(++written, makeKey(written), String(written));
           machine.step();
         }
-        expect(machine.stopped).toBeNull();
+        expect(machine.stopError).toBeNull();
         const status = machine.host.status();
         checkpoints += status.checkpoints;
-        removals += machine.done.filter(({ type }) => type === 'remove').length;
+        removals += machine.completed.filter(({ type }) => type === 'remove').length;
         for (let id = first; id <= written; id++)
           if (machine.answers.get(id)?.type === 'written') acknowledged.set(makeKey(id), id);
         disk.crash(randoms);
@@ -259,7 +265,7 @@ describe('the log of the registers', () => {
         const writer = new ByteWriter();
         disk.save(writer);
         restored.disk.load(new ByteReader(writer.finish()));
-        restored.rest();
+        restored.runUntilIdle();
         for (const [key, id] of acknowledged)
           expect(Number(restored.read(key)), `seed ${seed} life ${incarnation} ${key}`).toBeGreaterThanOrEqual(id);
       }
@@ -271,16 +277,19 @@ describe('the log of the registers', () => {
   it('is at most about twice as large as the data, and is not rewritten more often than necessary', () => {
     let nowMs = 1_000;
     const machine = new Machine(new SimulatedDisk(), () => nowMs++);
-    machine.rest();
+    machine.runUntilIdle();
     let largest = 0;
     for (let i = 1; i <= 3_000; i++) {
       machine.write(i, `k${i % 40}`, `value ${i}`);
-      machine.rest();
+      machine.runUntilIdle();
       largest = Math.max(largest, machine.host.status().logBytes);
     }
     const stateBytes = 40 * 90;
     expect(largest).toBeLessThan(3.5 * stateBytes);
-    const appended = machine.done.reduce((bytes, each) => bytes + (each.type === 'append' ? each.bytes.length : 0), 0);
+    const appended = machine.completed.reduce(
+      (bytes, each) => bytes + (each.type === 'append' ? each.bytes.length : 0),
+      0,
+    );
     expect(appended).toBeLessThan(3_000 * 400);
     expect(machine.host.status().checkpoints).toBeGreaterThan(20);
   });

@@ -28,7 +28,7 @@ interface Offsets {
 const MOMENT = record<Moment>({ monotonicUs: varint, wallMs: varint });
 
 /**
- * Measures clock skew. Call `onAsked` when a request is sent. The request carries the current `wallMs`, by which
+ * Measures clock skew. Call `onRequest` when a request is sent. The request carries the current `wallMs`, by which
  * `onAnswered` matches the response.
  */
 export class ClockSkewMonitor extends Archived {
@@ -44,7 +44,7 @@ export class ClockSkewMonitor extends Archived {
   }
 
   /** Restricts the comparison to the clocks of these voters. */
-  follow(voters: readonly number[], majority: number): void {
+  setVoters(voters: readonly number[], majority: number): void {
     this.#voters = voters;
     this.#options = { ...this.#options, majority };
     for (const map of [this.#probeSentAt, this.#offsets]) {
@@ -52,7 +52,7 @@ export class ClockSkewMonitor extends Archived {
     }
   }
 
-  onAsked(peer: number, now: Moment): void {
+  onRequestSent(peer: number, now: Moment): void {
     if (this.#voters === null || this.#voters.includes(peer)) this.#probeSentAt.set(peer, now);
   }
 

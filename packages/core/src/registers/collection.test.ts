@@ -16,7 +16,7 @@ function readEverywhere(cluster: RegistersCluster, key: string): (string | null)
 
 /** Returns the tag of a strong write whose outcome is unknown. */
 function expectUnknownTag(cluster: RegistersCluster, write: number): Tag | null {
-  expect(cluster.later(write)).toBe('Unknown: NoMajority');
+  expect(cluster.runAndGetOutcome(write)).toBe('Unknown: NoMajority');
   const outcome = cluster.answers.get(write);
   return outcome?.type === 'Unknown' ? outcome.tag : null;
 }
@@ -28,11 +28,11 @@ describe('after a deletion', () => {
     const tag = expectUnknownTag(cluster, cluster.write(1, 'x', 'a', 'strong'));
     cluster.cut = (from, to, { type }) => from === 2 && to === 3 && type === 'pull';
     cluster.run(SECOND);
-    expect(cluster.later(cluster.write(2, 'x', null, 'strong'))).toBe('written at strong');
+    expect(cluster.runAndGetOutcome(cluster.write(2, 'x', null, 'strong'))).toBe('written at strong');
     cluster.run(5 * SECOND);
     expect(recordCounts(cluster)).toEqual([0, 0, 1]);
     const retry = cluster.write(3, 'x', 'a', 'strong', { tag });
-    expect(cluster.later(retry)).toBe('written at strong');
+    expect(cluster.runAndGetOutcome(retry)).toBe('written at strong');
     expect(cluster.answers.get(retry)).toMatchObject({ tag });
     cluster.heal();
     cluster.run(30 * SECOND);
@@ -44,7 +44,7 @@ describe('after a deletion', () => {
     cluster.cut = (from, _, { type }) => from === 1 && type !== 'query';
     const tag = expectUnknownTag(cluster, cluster.write(1, 'x', 'a', 'strong'));
     cluster.heal();
-    cluster.later(cluster.write(2, 'x', null, 'strong'), 5 * SECOND);
+    cluster.runAndGetOutcome(cluster.write(2, 'x', null, 'strong'), 5 * SECOND);
     expect(recordCounts(cluster)).toEqual([0, 0, 0]);
     cluster.wipe(3);
     cluster.start(3);
@@ -52,7 +52,7 @@ describe('after a deletion', () => {
     cluster.crash(3);
     cluster.cut = (_, to, { type }) => to === 3 && type === 'delta';
     cluster.start(3);
-    expect(cluster.later(cluster.write(3, 'x', 'a', 'strong', { tag }))).toBe('Unknown: TooLate');
+    expect(cluster.runAndGetOutcome(cluster.write(3, 'x', 'a', 'strong', { tag }))).toBe('Unknown: TooLate');
     cluster.heal();
     cluster.run(5 * SECOND);
     expect(readEverywhere(cluster, 'x')).toEqual(['absent', 'absent', 'absent']);
@@ -60,9 +60,9 @@ describe('after a deletion', () => {
 
   it.each(['read', 'range'])('a strong %s ignores a reply from before the deletion (REG4, REG19, G13)', (type) => {
     const cluster = new RegistersCluster(5);
-    cluster.later(cluster.write(1, 'x', 'a', 'strong'), 2 * SECOND);
+    cluster.runAndGetOutcome(cluster.write(1, 'x', 'a', 'strong'), 2 * SECOND);
     cluster.partition([1, 2, 3], [4, 5]);
-    expect(cluster.later(cluster.write(1, 'x', null, 'strong'))).toBe('written at strong');
+    expect(cluster.runAndGetOutcome(cluster.write(1, 'x', null, 'strong'))).toBe('written at strong');
     const terms = { level: 'strong', degradeTo: null, timeoutUs: 60 * SECOND, token: null } as const;
     const request = cluster.ask(
       5,
@@ -75,24 +75,24 @@ describe('after a deletion', () => {
     cluster.run(10 * SECOND);
     expect(recordCounts(cluster)).toEqual([0, 0, 0, 0, 0]);
     cluster.heal();
-    expect(cluster.later(request)).toBe(type === 'read' ? 'absent' : '');
+    expect(cluster.runAndGetOutcome(request)).toBe(type === 'read' ? 'absent' : '');
   });
 
   it('a hint for the old incarnation of a wiped member does not resurrect the value (REG8, REG9, G13)', () => {
     const cluster = new RegistersCluster(3);
     cluster.cut = (from, to) => from === 3 && to === 2;
-    cluster.later(cluster.write(2, 'x', 'a', 'eventual'), SECOND);
-    cluster.later(cluster.write(1, 'x', null, 'eventual'), 5 * SECOND);
+    cluster.runAndGetOutcome(cluster.write(2, 'x', 'a', 'eventual'), SECOND);
+    cluster.runAndGetOutcome(cluster.write(1, 'x', null, 'eventual'), 5 * SECOND);
     expect(recordCounts(cluster)).toEqual([0, 1, 0]);
     expect(cluster.replica(2).status().hintBacklog).toBe(1);
     cluster.wipe(3);
     // Member 3 first gets the hint, then the data of member 1, which has collected the tombstone, and only then the
     // data of member 2.
     cluster.cut = (from, to, { type }) => from === 2 && to === 3 && type === 'delta';
-    cluster.keep = (from, to, { type }) => from === 1 && to === 3 && type === 'delta';
+    cluster.holdFilter = (from, to, { type }) => from === 1 && to === 3 && type === 'delta';
     cluster.start(3);
     cluster.run(600 * MS);
-    cluster.keep = () => false;
+    cluster.holdFilter = () => false;
     cluster.release();
     cluster.run(600 * MS);
     cluster.heal();
@@ -102,9 +102,9 @@ describe('after a deletion', () => {
 
   it('tombstone collection ignores what a member reported before it was wiped (REG8, REG9, G8)', () => {
     const cluster = new RegistersCluster(3);
-    cluster.later(cluster.write(2, 'x', 'a', 'eventual'), 2 * SECOND);
+    cluster.runAndGetOutcome(cluster.write(2, 'x', 'a', 'eventual'), 2 * SECOND);
     cluster.partition([2], [1, 3]);
-    cluster.later(cluster.write(1, 'x', null, 'eventual'), SECOND);
+    cluster.runAndGetOutcome(cluster.write(1, 'x', null, 'eventual'), SECOND);
     cluster.wipe(3);
     cluster.partition([1], [2, 3]);
     cluster.start(3);
@@ -126,13 +126,13 @@ describe('after a deletion', () => {
     // Member 3 gets both copies of the delete before the earlier write to y, so the retry enters its version vector
     // before the original.
     cluster.cut = (_, __, { type }) => type === 'delta';
-    cluster.keep = (_, to, { type }) => to === 3 && type === 'push';
-    cluster.later(cluster.write(1, 'y', 'b', 'eventual'), MS);
+    cluster.holdFilter = (_, to, { type }) => to === 3 && type === 'push';
+    cluster.runAndGetOutcome(cluster.write(1, 'y', 'b', 'eventual'), MS);
     cluster.cut = (_, to, { type }) => type === 'delta' || type === 'stored' || (to === 2 && type === 'store');
     const tag = expectUnknownTag(cluster, cluster.write(1, 'x', null, 'strong'));
     cluster.cut = (_, __, { type }) => type === 'delta';
-    expect(cluster.later(cluster.write(2, 'x', null, 'strong', { tag }))).toBe('written at strong');
-    cluster.keep = () => false;
+    expect(cluster.runAndGetOutcome(cluster.write(2, 'x', null, 'strong', { tag }))).toBe('written at strong');
+    cluster.holdFilter = () => false;
     cluster.release();
     cluster.heal();
     cluster.run(30 * SECOND);

@@ -26,9 +26,16 @@ import {
   type Service,
 } from './request.ts';
 import { isSameVersion, laterVersion } from './rules.ts';
-import { decodeContext, decodeToken, encodeContext, encodeToken, EMPTY_CAUSAL_CONTEXT, type CausalContext } from './seen.ts';
+import {
+  type CausalContext,
+  decodeContext,
+  decodeToken,
+  EMPTY_CAUSAL_CONTEXT,
+  encodeContext,
+  encodeToken,
+} from './seen.ts';
 import { SiblingWriter, seenAfterReading, siblingValues } from './siblings.ts';
-import { includes, laterTag, type Tag, type Version } from './version.ts';
+import { dominatesOrEquals, laterTag, type Tag, type Version } from './version.ts';
 
 /**
  * Maximum number of operations in one boot. Operation IDs are never reused, so a late reply cannot match a new
@@ -56,7 +63,7 @@ export class Coordinator extends Archived {
       ask: (range) => this.#startQueryPhase(range),
       readKey: (range, newest) => this.#readRangeKey(range, newest),
       isMajority: (range, agreeingCount) => this.#isMajority(range, agreeingCount),
-      answer: (range, entries, more, reached) => this.#respondToRange(range, entries, more, reached),
+      respond: (range, entries, more, reached) => this.#respondToRange(range, entries, more, reached),
     });
   }
 
@@ -101,7 +108,7 @@ export class Coordinator extends Archived {
       request,
       parent: parent?.number ?? null,
       deadlineUs: parent?.deadlineUs ?? monotonicUs + timeoutUs,
-      degradesUs: mayDegrade ? monotonicUs + Math.ceil(timeoutUs / 2) : Number.POSITIVE_INFINITY,
+      degradeAtUs: mayDegrade ? monotonicUs + Math.ceil(timeoutUs / 2) : Number.POSITIVE_INFINITY,
       retryUs: 0,
       stage: 'waiting',
       seen,
@@ -109,7 +116,7 @@ export class Coordinator extends Archived {
       version: null,
       logged: false,
       replies: [],
-      waited: false,
+      hasWaited: false,
       gathering: null,
     };
     this.#operations.set(number, operation);
@@ -132,7 +139,7 @@ export class Coordinator extends Archived {
   }
 
   /** The membership has changed, so replies from the previous epoch no longer count. */
-  onMoved(): void {
+  onMembershipChanged(): void {
     for (const operation of this.#operations.values()) operation.replies = [];
   }
 
@@ -160,9 +167,9 @@ export class Coordinator extends Archived {
     const { store, rules } = this.#context;
     if (this.#mustWaitForJoin(request)) return;
     const respectsSession = request.level === 'causal' || request.level === 'strong';
-    if (respectsSession && rules.waitsForToken && seen !== null && !includes(store.vector, seen.dots)) {
-      if (!operation.waited) this.#context.counters.waits++;
-      operation.waited = true;
+    if (respectsSession && rules.waitsForToken && seen !== null && !dominatesOrEquals(store.vector, seen.dots)) {
+      if (!operation.hasWaited) this.#context.counters.waits++;
+      operation.hasWaited = true;
       return;
     }
     switch (request.type) {
@@ -238,7 +245,7 @@ export class Coordinator extends Archived {
     if (operation === undefined || operation.round !== round) return;
     operation.logged = true;
     if (operation.stage === 'logging') {
-      this.#antiEntropy.remember(version);
+      this.#antiEntropy.storeHints(version);
       return this.#respondToWrite(operation, version, operation.request.level, [this.#context.member]);
     }
     this.#countStoreReplies(operation);
@@ -473,7 +480,7 @@ export class Coordinator extends Archived {
     this.#context.counters.degraded++;
     if (stage === 'storing' && request.type === 'write') {
       assert(version !== null, 'a version is being stored');
-      this.#antiEntropy.remember(version);
+      this.#antiEntropy.storeHints(version);
       const level = degradeTo === 'weak' ? 'eventual' : degradeTo;
       return this.#respondToWrite(
         operation,
@@ -483,7 +490,7 @@ export class Coordinator extends Archived {
       );
     }
     operation.request = { ...request, level: degradeTo, degradeTo: null };
-    operation.degradesUs = Number.POSITIVE_INFINITY;
+    operation.degradeAtUs = Number.POSITIVE_INFINITY;
     this.#dropKeyReads(operation);
     operation.gathering = null;
     operation.stage = 'waiting';
@@ -582,6 +589,6 @@ export class Coordinator extends Archived {
 }
 
 /** Returns when a strong request falls back to `degradeTo`. A write first waits until its local copy is durable. */
-function degradeTimeUs({ degradesUs, request, stage, logged }: Operation): number {
-  return request.type === 'write' && stage === 'storing' && !logged ? Number.POSITIVE_INFINITY : degradesUs;
+function degradeTimeUs({ degradeAtUs, request, stage, logged }: Operation): number {
+  return request.type === 'write' && stage === 'storing' && !logged ? Number.POSITIVE_INFINITY : degradeAtUs;
 }

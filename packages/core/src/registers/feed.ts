@@ -114,7 +114,7 @@ const POSITION_BYTES = 8;
 
 /**
  * Reads the store as it was at one moment, piece by piece, while the store keeps changing. Before a key changes, the
- * store hands its old content to `keep`. So no step has to copy the whole store.
+ * store hands its old content to `savePreimage`. So no step has to copy the whole store.
  *
  *   feed   ├── read ──┤◄── position ── unread, or changed since and kept ──► end ├── changed since ──┤
  */
@@ -140,7 +140,7 @@ export class Checkpoint extends Archived {
    * Saves a key's old contents if the checkpoint still needs them. Must be called before the key at this feed position
    * changes or is removed.
    */
-  keep(at: number, held: KeyState): void {
+  savePreimage(at: number, held: KeyState): void {
     if (at >= this.#position && at < this.#end) this.#preimages.push(copyKeyState(held));
   }
 
@@ -158,7 +158,9 @@ export class Checkpoint extends Archived {
 
   get isRead(): boolean {
     const isAllRead =
-      this.#awaitingIndex >= this.#awaitingDependencies.length && this.#preimages.length === 0 && this.#position >= this.#end;
+      this.#awaitingIndex >= this.#awaitingDependencies.length &&
+      this.#preimages.length === 0 &&
+      this.#position >= this.#end;
     return this.#metadata === null && isAllRead;
   }
 

@@ -12,20 +12,20 @@ function startMachine(disk = new SimulatedDisk()): Machine {
 describe('a failing registers host', () => {
   it('settles requests in flight after an I/O error, rejects later ones, and stops writing (R24)', () => {
     const machine = startMachine();
-    machine.rest();
+    machine.runUntilIdle();
     machine.write(1, 'k', 'kept');
-    machine.rest();
+    machine.runUntilIdle();
     machine.disk.failNext('append', 'EIO');
     machine.write(2, 'k', 'lost');
     while (machine.step()) {}
     expect(machine.answers.get(1)).toMatchObject({ type: 'written' });
     expect(machine.answers.get(2)).toMatchObject({ type: 'Unknown', code: 'Failed', tag: { member: 1 } });
-    expect(machine.stopped).toMatchObject({ code: 'DiskError' });
-    const submitted = machine.done.length;
+    expect(machine.stopError).toMatchObject({ code: 'DiskError' });
+    const submitted = machine.completed.length;
     machine.write(3, 'k', 'later');
     machine.step();
     expect(machine.answers.get(3)).toEqual({ type: 'NotApplied', code: 'Failed', reached: [] });
-    expect(machine.done.length).toBe(submitted);
+    expect(machine.completed.length).toBe(submitted);
     // Only the retry is rejected. The outcome of the original write stays unknown.
     const lost = machine.answers.get(2);
     const tag = lost?.type === 'Unknown' ? lost.tag : null;
@@ -39,7 +39,7 @@ describe('a failing registers host', () => {
 
   it('responds to requests that arrive in the same iteration as the failure, before or after it', () => {
     const machine = startMachine();
-    machine.rest();
+    machine.runUntilIdle();
     machine.write(1, 'k', 'lost');
     machine.host.turn();
     machine.write(2, 'k', 'before');
@@ -52,10 +52,10 @@ describe('a failing registers host', () => {
 
   it('does not run with a damaged log, and says which file is damaged, where, and what to do (R20)', () => {
     const machine = startMachine();
-    machine.rest();
+    machine.runUntilIdle();
     for (let i = 1; i <= 9; i++) {
       machine.write(i, `k${i}`, 'v');
-      machine.rest();
+      machine.runUntilIdle();
     }
     machine.disk.corrupt('log-1.wal', 150);
     const restarted = startMachine(machine.disk);

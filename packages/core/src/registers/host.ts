@@ -212,7 +212,7 @@ export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Re
       if (coveredIndex === 0) return;
       this.#checkpoint.at = coveredIndex;
       replica.beginCheckpoint();
-      this.#scheduler.onBegun(this.journal.waitingBytes);
+      this.#scheduler.onCheckpointStarted(this.journal.waitingBytes);
     }
     const { at: coveredIndex } = this.#checkpoint;
     const { isLast, ...piece } = replica.readCheckpoint(this.#scheduler.pieceBytes);
@@ -223,7 +223,7 @@ export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Re
     if (finishesCheckpoints ? !isLast : piece.standing === null) return;
     this.journal.beginAfter(coveredIndex);
     this.#checkpoint.count++;
-    this.#scheduler.onNamed();
+    this.#scheduler.onCheckpointCompleted();
   }
 
   archive(field: Archive): void {
@@ -289,7 +289,7 @@ class CheckpointScheduler extends Archived {
   }
 
   /** Called when a checkpoint starts. It does not cover the last `laterBytes` of the log. */
-  onBegun(laterBytes: number): void {
+  onCheckpointStarted(laterBytes: number): void {
     this.#inProgressBytes = 0;
     this.#laterBytes = laterBytes;
   }
@@ -299,7 +299,7 @@ class CheckpointScheduler extends Archived {
   }
 
   /** Called when the checkpoint is complete, so that the log now starts with it. */
-  onNamed(): void {
+  onCheckpointCompleted(): void {
     this.#checkpointBytes = this.#inProgressBytes;
     this.#growthBytes = this.#laterBytes;
     this.#inProgressBytes = 0;

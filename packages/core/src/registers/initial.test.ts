@@ -26,12 +26,12 @@ describe('initial values', () => {
       for (const level of ['weak', 'eventual', 'causal'] as const) {
         expect(cluster.told(cluster.read(id, 'a', level))).toBe('one');
       }
-      expect(cluster.later(cluster.read(id, 'b', 'strong'))).toBe('two');
+      expect(cluster.runAndGetOutcome(cluster.read(id, 'b', 'strong'))).toBe('two');
       expect(cluster.siblings(id, 'carts/x').values).toEqual(['empty']);
       expect(cluster.replica(id).digest()).toEqual(cluster.replica(1).digest());
     }
     cluster.wipe(1);
-    cluster.slow.add(1);
+    cluster.slowDisks.add(1);
     cluster.cut = () => true;
     cluster.start(1);
     expect(readValue(cluster, 1, 'a')).toBe('one');
@@ -43,7 +43,7 @@ describe('initial values', () => {
     cluster.member(2).wallMs += 60_000;
     cluster.run(2 * SECOND);
     expect(cluster.told(cluster.write(2, 'b', 'x', 'eventual'))).toBe('NotApplied: ClockDrift');
-    expect(cluster.later(cluster.write(2, 'b', 'strong', 'strong'))).toBe('written at strong');
+    expect(cluster.runAndGetOutcome(cluster.write(2, 'b', 'strong', 'strong'))).toBe('written at strong');
     cluster.run(20 * SECOND);
     expect(cluster.ids.map((id) => readValue(cluster, id, 'a'))).toEqual(['weak', 'weak', 'weak']);
     expect(cluster.ids.map((id) => readValue(cluster, id, 'b'))).toEqual(['strong', 'strong', 'strong']);
@@ -51,9 +51,9 @@ describe('initial values', () => {
 
   it('stay deleted after restarts, and at a member that starts again without data (REG17, G8, G13)', () => {
     const cluster = createCluster();
-    cluster.later(cluster.write(1, 'a', null, 'eventual'));
+    cluster.runAndGetOutcome(cluster.write(1, 'a', null, 'eventual'));
     const { context } = cluster.siblings(2, 'carts/x');
-    cluster.later(cluster.writeSibling(2, 'carts/x', null, { context }));
+    cluster.runAndGetOutcome(cluster.writeSibling(2, 'carts/x', null, { context }));
     cluster.run(30 * SECOND);
     for (const id of cluster.ids) {
       cluster.crash(id);
@@ -67,12 +67,12 @@ describe('initial values', () => {
     expect(cluster.ids.map((id) => readValue(cluster, id, 'a'))).toEqual(['absent', 'absent', 'absent']);
     expect(cluster.ids.map((id) => cluster.siblings(id, 'carts/x').values)).toEqual([[], [], []]);
     for (const id of cluster.ids) expect(cluster.replica(id).digest()).toEqual(cluster.replica(1).digest());
-    expect(cluster.later(cluster.read(3, 'a', 'strong'))).toBe('absent');
+    expect(cluster.runAndGetOutcome(cluster.read(3, 'a', 'strong'))).toBe('absent');
   });
 
   it('are loaded by a wiped member in any order, and then replaced by later writes (REG17)', () => {
     const cluster = createCluster();
-    cluster.later(cluster.write(1, 'a', 'written', 'strong'));
+    cluster.runAndGetOutcome(cluster.write(1, 'a', 'written', 'strong'));
     cluster.wipe(3);
     cluster.settings = { ...cluster.settings, initial: new Map([...DATA].reverse()) };
     cluster.start(3);
@@ -100,12 +100,12 @@ describe('initial values', () => {
   it('are loaded again at the next start if power failed before they were durable (REG17)', () => {
     const cluster = createCluster();
     cluster.wipe(1);
-    cluster.slow.add(1);
+    cluster.slowDisks.add(1);
     cluster.start(1);
     cluster.run(SECOND);
     expect(cluster.member(1).log).toEqual([]);
     cluster.crash(1);
-    cluster.slow.clear();
+    cluster.slowDisks.clear();
     cluster.start(1);
     cluster.run(5 * SECOND);
     expect(readValue(cluster, 1, 'a')).toBe('one');
@@ -118,13 +118,13 @@ describe('initial values', () => {
     cluster.wipe(3);
     cluster.settings = { ...cluster.settings, initial: new Map([['a', utf8('other')]]) };
     cluster.start(3);
-    cluster.later(cluster.write(3, 'a', 'of the stranger', 'eventual'));
+    cluster.runAndGetOutcome(cluster.write(3, 'a', 'of the stranger', 'eventual'));
     cluster.run(5 * SECOND);
     expect(readValue(cluster, 1, 'a')).toBe('one');
     expect(cluster.replica(1).status().vector.compare(before)).toBe('equal');
     expect(cluster.replica(1).status().counters.foreignJoins).toBeGreaterThan(0);
     expect(cluster.replica(3).status()).toMatchObject({ bound: false, joined: false });
-    expect(cluster.later(cluster.read(2, 'a', 'strong'))).toBe('one');
+    expect(cluster.runAndGetOutcome(cluster.read(2, 'a', 'strong'))).toBe('one');
   });
 
   it('have a size limit, so that they fit into one log record (REG17)', () => {

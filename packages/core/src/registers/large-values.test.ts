@@ -25,7 +25,8 @@ function largestMessageBytes(level: 'eventual' | 'weak', allowedTypes: readonly 
   };
   for (const key of KEYS) cluster.write(1, key, key.repeat(VALUE_BYTES), level);
   cluster.run(15_000 * MS);
-  for (const key of KEYS) expect(cluster.later(cluster.read(3, key, 'weak'), MS)).toBe(key.repeat(VALUE_BYTES));
+  for (const key of KEYS)
+    expect(cluster.runAndGetOutcome(cluster.read(3, key, 'weak'), MS)).toBe(key.repeat(VALUE_BYTES));
   return bytes;
 }
 

@@ -8,9 +8,9 @@ export class Machine {
   readonly disk: SimulatedDisk;
   readonly host: RegistersHost;
   readonly answers = new Map<number, RegisterOutcome>();
-  readonly done: DiskOperation[] = [];
+  readonly completed: DiskOperation[] = [];
   readonly #queue: { readonly token: number; readonly operation: DiskOperation }[] = [];
-  stopped: Error | null = null;
+  stopError: Error | null = null;
 
   constructor(disk: SimulatedDisk, nowMs: () => number) {
     this.disk = disk;
@@ -29,7 +29,7 @@ export class Machine {
       checkpoint: { growthBytesMin: 1_000, pieceBytes: 150 },
       onAnswer: (id, outcome) => this.answers.set(id, outcome),
       onStopped: (error) => {
-        this.stopped = error;
+        this.stopError = error;
       },
     });
     this.host.start();
@@ -39,7 +39,7 @@ export class Machine {
   step(): boolean {
     const next = this.#queue.shift();
     if (next !== undefined) {
-      this.done.push(next.operation);
+      this.completed.push(next.operation);
       this.host.onDisk(next.token, this.disk.execute(next.operation));
     }
     this.host.turn();
@@ -53,9 +53,9 @@ export class Machine {
     }
   }
 
-  rest(): void {
+  runUntilIdle(): void {
     while (this.step()) {}
-    if (this.stopped !== null) throw this.stopped;
+    if (this.stopError !== null) throw this.stopError;
   }
 
   write(id: number, key: string, value: string): void {

@@ -3,7 +3,7 @@ import { bool, bytes, list, oneOf, orNull, record, string, varint, varintOr } fr
 import { KEY_PAGE, type KeyPage } from './message.ts';
 import type { RegistersContext } from './registers-context.ts';
 import { REQUEST, type RegisterEntry, type RegisterRequest } from './request.ts';
-import { CAUSAL_CONTEXT, type CausalContext, addToContext } from './seen.ts';
+import { addToContext, CAUSAL_CONTEXT, type CausalContext } from './seen.ts';
 import { TAG, type Tag, VERSION, type Version } from './version.ts';
 
 const STAGES = ['waiting', 'asking', 'storing', 'logging', 'gathering'] as const;
@@ -39,7 +39,7 @@ export interface RangeScan {
   through: string | null;
   entries: RegisterEntry[];
   /** Number of single-key strong reads that are still in flight. */
-  open: number;
+  pendingReads: number;
   reached: number[];
 }
 
@@ -52,7 +52,7 @@ export interface Operation {
   request: RegisterRequest;
   readonly deadlineUs: number;
   /** When a strong request falls back to `degradeTo`. Infinity if it has no fallback. */
-  degradesUs: number;
+  degradeAtUs: number;
   retryUs: number;
   stage: Stage;
   /** What the client's session has seen, or null without a session. */
@@ -64,7 +64,7 @@ export interface Operation {
   /** Whether this member's own copy is durable. */
   logged: boolean;
   replies: Reply[];
-  waited: boolean;
+  hasWaited: boolean;
   gathering: RangeScan | null;
 }
 
@@ -87,7 +87,7 @@ const RANGE_SCAN = record<RangeScan>({
   after: orNull(string),
   through: orNull(string),
   entries: list(record<RegisterEntry>({ key: string, tag: TAG, value: bytes })),
-  open: varint,
+  pendingReads: varint,
   reached: list(varint),
 });
 
@@ -97,13 +97,13 @@ export const OPERATION = record<Operation>({
   deadlineUs: varint,
   retryUs: varint,
   round: varint,
-  degradesUs: varintOr(Number.POSITIVE_INFINITY),
+  degradeAtUs: varintOr(Number.POSITIVE_INFINITY),
   request: REQUEST,
   stage: oneOf(STAGES),
   seen: orNull(CAUSAL_CONTEXT),
   version: orNull(VERSION),
   logged: bool,
-  waited: bool,
+  hasWaited: bool,
   replies: list(REPLY),
   parent: orNull(varint),
   gathering: orNull(RANGE_SCAN),

@@ -14,8 +14,8 @@ function strongRange(cluster: RegistersCluster, id: number, prefix: string, more
 
 function createFilledCluster(settings: ClusterSettings = {}): RegistersCluster {
   const cluster = new RegistersCluster(3, settings);
-  for (const key of ['a/3', 'a/1', 'a/2', 'b/1']) cluster.later(cluster.write(1, key, key, 'strong'), MS);
-  cluster.later(cluster.write(1, 'a/2', null, 'strong'), MS);
+  for (const key of ['a/3', 'a/1', 'a/2', 'b/1']) cluster.runAndGetOutcome(cluster.write(1, key, key, 'strong'), MS);
+  cluster.runAndGetOutcome(cluster.write(1, 'a/2', null, 'strong'), MS);
   return cluster;
 }
 
@@ -29,47 +29,48 @@ describe('strong ranges', () => {
       return false;
     };
     const range = strongRange(cluster, 2, 'a/');
-    expect(cluster.later(range, MS)).toBe('a/1=a/1 a/3=a/3');
+    expect(cluster.runAndGetOutcome(range, MS)).toBe('a/1=a/1 a/3=a/3');
     expect(cluster.answers.get(range)).toMatchObject({ level: 'strong', more: false, stalenessMs: 0 });
-    expect(cluster.later(strongRange(cluster, 3, 'nothing'), MS)).toBe('');
+    expect(cluster.runAndGetOutcome(strongRange(cluster, 3, 'nothing'), MS)).toBe('');
     expect(stores).toBe(0);
   });
 
   it('ensure that a majority holds each key that they return (REG19, G2)', () => {
     const cluster = new RegistersCluster(3);
-    for (const key of ['a/1', 'a/2']) cluster.later(cluster.write(2, key, 'old', 'strong'));
+    for (const key of ['a/1', 'a/2']) cluster.runAndGetOutcome(cluster.write(2, key, 'old', 'strong'));
     cluster.cut = (from, _, { type }) => from === 1 && type !== 'query' && type !== 'stored';
     for (const key of ['a/1', 'a/3']) {
-      expect(cluster.later(cluster.write(1, key, 'new', 'strong'))).toBe('Unknown: NoMajority');
+      expect(cluster.runAndGetOutcome(cluster.write(1, key, 'new', 'strong'))).toBe('Unknown: NoMajority');
     }
     cluster.cut = (from, to, { type }) => from === 3 || to === 3 || (from === 1 && type === 'delta');
-    expect(cluster.later(strongRange(cluster, 2, 'a/'))).toBe('a/1=new a/2=old a/3=new');
+    expect(cluster.runAndGetOutcome(strongRange(cluster, 2, 'a/'))).toBe('a/1=new a/2=old a/3=new');
     cluster.cut = (from, to) => from === 1 || to === 1;
-    expect(cluster.later(strongRange(cluster, 3, 'a/'))).toBe('a/1=new a/2=old a/3=new');
+    expect(cluster.runAndGetOutcome(strongRange(cluster, 3, 'a/'))).toBe('a/1=new a/2=old a/3=new');
   });
 
   it('make the weak versions that they return durable (REG19, REG5)', () => {
     const cluster = createFilledCluster();
     cluster.cut = (_, to) => to === 3;
-    cluster.later(cluster.write(1, 'a/4', 'weak', 'weak'), MS);
+    cluster.runAndGetOutcome(cluster.write(1, 'a/4', 'weak', 'weak'), MS);
     cluster.cut = () => false;
-    expect(cluster.later(strongRange(cluster, 1, 'a/'))).toBe('a/1=a/1 a/3=a/3 a/4=weak');
+    expect(cluster.runAndGetOutcome(strongRange(cluster, 1, 'a/'))).toBe('a/1=a/1 a/3=a/3 a/4=weak');
     cluster.crash(1);
     cluster.crash(2);
     for (const id of [1, 2]) cluster.start(id);
-    expect(cluster.later(strongRange(cluster, 2, 'a/'), SECOND)).toBe('a/1=a/1 a/3=a/3 a/4=weak');
+    expect(cluster.runAndGetOutcome(strongRange(cluster, 2, 'a/'), SECOND)).toBe('a/1=a/1 a/3=a/3 a/4=weak');
   });
 
   it('continue page by page until they have enough keys (REG19)', () => {
     const cluster = createFilledCluster({ limits: { pageKeys: 2 } });
-    for (let i = 0; i < 9; i++) cluster.later(cluster.write(2, `c/${i}`, i % 3 === 0 ? null : `${i}`, 'strong'), MS);
+    for (let i = 0; i < 9; i++)
+      cluster.runAndGetOutcome(cluster.write(2, `c/${i}`, i % 3 === 0 ? null : `${i}`, 'strong'), MS);
     let [largest, listRequests] = [0, 0];
     cluster.cut = (_, __, message) => {
       if (message.type === 'listed') largest = Math.max(largest, message.page.versions.length);
       if (message.type === 'list') listRequests++;
       return false;
     };
-    expect(cluster.later(strongRange(cluster, 3, 'c/'))).toBe('c/1=1 c/2=2 c/4=4 c/5=5 c/7=7 c/8=8');
+    expect(cluster.runAndGetOutcome(strongRange(cluster, 3, 'c/'))).toBe('c/1=1 c/2=2 c/4=4 c/5=5 c/7=7 c/8=8');
     for (const [limit, keys, more] of [
       [1, 'c/1=1', true],
       [4, 'c/1=1 c/2=2 c/4=4 c/5=5', true],
@@ -77,19 +78,19 @@ describe('strong ranges', () => {
       [6, 'c/1=1 c/2=2 c/4=4 c/5=5 c/7=7 c/8=8', false],
     ] as const) {
       const range = strongRange(cluster, 1, 'c/', { limit });
-      expect(cluster.later(range)).toBe(keys);
+      expect(cluster.runAndGetOutcome(range)).toBe(keys);
       expect(cluster.answers.get(range)).toMatchObject({ more });
     }
     expect(largest).toBe(2);
     listRequests = 0;
-    cluster.later(strongRange(cluster, 1, 'c/', { limit: 1 }));
+    cluster.runAndGetOutcome(strongRange(cluster, 1, 'c/', { limit: 1 }));
     expect(listRequests).toBeLessThanOrEqual(2 * 2);
   });
 
   it('limit the size of a page (REG19)', () => {
     const cluster = new RegistersCluster(3);
     const value = 'x'.repeat(700_000);
-    for (let i = 0; i < 5; i++) cluster.later(cluster.write(1, `a/${i}`, value, 'strong'), MS);
+    for (let i = 0; i < 5; i++) cluster.runAndGetOutcome(cluster.write(1, `a/${i}`, value, 'strong'), MS);
     let largest = 0;
     cluster.cut = (_, __, message) => {
       if (message.type === 'listed') largest = Math.max(largest, message.page.versions.length);
@@ -119,7 +120,7 @@ describe('strong ranges', () => {
   it('cancel their per-key strong reads when they time out (REG19)', () => {
     const cluster = createFilledCluster();
     cluster.cut = (from, _, { type }) => from === 1 && type !== 'query' && type !== 'stored' && type !== 'list';
-    cluster.later(cluster.write(1, 'a/3', 'new', 'strong'));
+    cluster.runAndGetOutcome(cluster.write(1, 'a/3', 'new', 'strong'));
     const range = strongRange(cluster, 1, 'a/');
     const degraded = strongRange(cluster, 1, 'a/', { degradeTo: 'weak' });
     cluster.run(10 * MS);
@@ -145,16 +146,16 @@ describe('strong ranges', () => {
     for (const prefix of ['', 'ca', 'carts/', 'carts/lo']) {
       expect(cluster.told(strongRange(cluster, 1, prefix))).toBe('NotApplied: SiblingsOnly');
     }
-    cluster.later(cluster.write(1, 'carts/locks/a', 'held', 'strong'));
-    expect(cluster.later(strongRange(cluster, 2, 'carts/locks/'))).toBe('carts/locks/a=held');
+    cluster.runAndGetOutcome(cluster.write(1, 'carts/locks/a', 'held', 'strong'));
+    expect(cluster.runAndGetOutcome(strongRange(cluster, 2, 'carts/locks/'))).toBe('carts/locks/a=held');
   });
 
   it('continue after their coordinator was saved and loaded at any moment (REG19)', () => {
     const cluster = createFilledCluster({ limits: { pageKeys: 1 } });
     cluster.cut = (from, _, { type }) => from === 1 && type !== 'query' && type !== 'stored';
-    cluster.later(cluster.write(1, 'a/3', 'new', 'strong'));
+    cluster.runAndGetOutcome(cluster.write(1, 'a/3', 'new', 'strong'));
     cluster.cut = (from, to, { type }) => from === 3 || to === 3 || (from === 1 && type === 'delta');
-    cluster.keep = (_, to, { type }) => to === 2 && (type === 'listed' || type === 'stored');
+    cluster.holdFilter = (_, to, { type }) => to === 2 && (type === 'listed' || type === 'stored');
     const range = strongRange(cluster, 2, 'a/');
     for (let i = 0; i < 12; i++) {
       cluster.deliver();

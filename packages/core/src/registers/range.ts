@@ -92,7 +92,7 @@ export interface RangeSteps {
   /** Starts a strong read of one key, which ends with `onKeyRead`. */
   readonly readKey: (range: Operation, newest: Version) => void;
   readonly isMajority: (range: Operation, agreeing: number) => boolean;
-  readonly answer: (
+  readonly respond: (
     range: Operation,
     entries: readonly RegisterEntry[],
     more: boolean,
@@ -114,7 +114,7 @@ export class StrongRanges {
   }
 
   begin(range: Operation): void {
-    range.gathering = { after: null, through: null, entries: [], open: 0, reached: [] };
+    range.gathering = { after: null, through: null, entries: [], pendingReads: 0, reached: [] };
     this.#steps.ask(range);
   }
 
@@ -132,7 +132,7 @@ export class StrongRanges {
     const hasEnoughAgreement = (agreeing: number) => !rules.confirmsRanges || this.#steps.isMajority(range, agreeing);
     const { through, agreed, disputed } = mergePages(pages, this.#context.ownVote, rules, hasEnoughAgreement);
     gathering.through = through;
-    gathering.open = disputed.length;
+    gathering.pendingReads = disputed.length;
     gathering.reached = [...new Set([...gathering.reached, ...participantIds(this.#context, votes)])].sort(
       (a, b) => a - b,
     );
@@ -146,8 +146,8 @@ export class StrongRanges {
     if (range?.stage !== 'gathering' || range.request.type !== 'range') return;
     const gathering = requireScan(range);
     this.#add(range, gathering, version);
-    gathering.open--;
-    if (gathering.open === 0) this.#finishPage(range, range.request, gathering);
+    gathering.pendingReads--;
+    if (gathering.pendingReads === 0) this.#finishPage(range, range.request, gathering);
   }
 
   #add(range: Operation, { entries }: RangeScan, version: Version): void {
@@ -160,7 +160,7 @@ export class StrongRanges {
     const { through, entries, reached } = gathering;
     if (through === null || entries.length > limit) {
       entries.sort((a, b) => (a.key < b.key ? -1 : 1));
-      return this.#steps.answer(range, entries.slice(0, limit), entries.length > limit, reached);
+      return this.#steps.respond(range, entries.slice(0, limit), entries.length > limit, reached);
     }
     gathering.after = through;
     this.#steps.ask(range);

@@ -164,7 +164,7 @@ export class RegistersContext extends Archived {
   }
 
   /** Whether the record of a later epoch is still being logged. */
-  get isMoving(): boolean {
+  get isChangingMembership(): boolean {
     return this.#loggedEpoch > this.membership.epoch;
   }
 
@@ -181,7 +181,7 @@ export class RegistersContext extends Archived {
     const { first, members, voters } = this.membership;
     this.#peers = members.filter((id) => id !== this.member);
     this.#storeId = configurationId(first, this.#buckets);
-    this.clockSkew.follow(voters, majoritySize(voters));
+    this.clockSkew.setVoters(voters, majoritySize(voters));
   }
 
   admits(key: string): Bucket['admits'] {
@@ -196,7 +196,7 @@ export class RegistersContext extends Archived {
 
   /** Returns the directory id of each member, in the order of `members`, or 0 where it is unknown. */
   bindings(): number[] {
-    return this.members.map((id) => (id === this.member ? this.directory : this.store.binding(id)));
+    return this.members.map((id) => (id === this.member ? this.directory : this.store.boundDirectory(id)));
   }
 
   /**
@@ -212,7 +212,7 @@ export class RegistersContext extends Archived {
     for (const record of records) this.store.apply(record);
     this.#applyMembership();
     this.store.resetCounters();
-    const key = this.store.mismatch((each) => this.admits(each) === 'siblings');
+    const key = this.store.findBucketMismatch((each) => this.admits(each) === 'siblings');
     if (key !== null) {
       throw new PolderError(
         'BucketMismatch',
@@ -227,7 +227,7 @@ export class RegistersContext extends Archived {
    * Addresses the message to the peer's current data directory, so that a later incarnation of the peer ignores it. The
    * message is held until the log write with sequence number `after` is durable.
    */
-  send(to: number, message: RegisterMessage, after: Mark = 0, addressee = this.store.binding(to)): void {
+  send(to: number, message: RegisterMessage, after: Mark = 0, addressee = this.store.boundDirectory(to)): void {
     if (addressee === 0 && message.type !== 'join') return;
     this.#outbox.put({
       type: 'send',

@@ -23,7 +23,7 @@ function sessionToken(outcome: RegisterOutcome | undefined): Uint8Array {
 function makeUnknownWrite(cluster: RegistersCluster, key: string, value: string): Tag | null {
   cluster.cut = (from, _, message) => from === 1 && carriesVersion(message.type);
   const write = cluster.write(1, key, value, 'strong');
-  expect(cluster.later(write)).toBe('Unknown: NoMajority');
+  expect(cluster.runAndGetOutcome(write)).toBe('Unknown: NoMajority');
   cluster.heal();
   cluster.run(2 * SECOND);
   const outcome = cluster.answers.get(write);
@@ -48,8 +48,8 @@ describe('levels', () => {
   it('both sides of a partition accept eventual writes, and converge after it (REG2)', () => {
     const cluster = new RegistersCluster(3);
     cluster.partition([1], [2, 3]);
-    expect(cluster.later(cluster.write(1, 'x', 'a', 'eventual'))).toBe('written at eventual');
-    expect(cluster.later(cluster.write(3, 'x', 'b', 'eventual'))).toBe('written at eventual');
+    expect(cluster.runAndGetOutcome(cluster.write(1, 'x', 'a', 'eventual'))).toBe('written at eventual');
+    expect(cluster.runAndGetOutcome(cluster.write(3, 'x', 'b', 'eventual'))).toBe('written at eventual');
     expect([1, 2].map((id) => cluster.told(cluster.read(id, 'x', 'eventual')))).toEqual(['a', 'b']);
     cluster.heal();
     cluster.run(3 * SECOND);
@@ -59,7 +59,7 @@ describe('levels', () => {
   it('an acknowledged eventual write survives a power cut right after its acknowledgement (REG2)', () => {
     const cluster = new RegistersCluster(3);
     cluster.partition([1], [2, 3]);
-    expect(cluster.later(cluster.write(1, 'x', 'a', 'eventual'))).toBe('written at eventual');
+    expect(cluster.runAndGetOutcome(cluster.write(1, 'x', 'a', 'eventual'))).toBe('written at eventual');
     cluster.crash(1);
     cluster.start(1);
     expect(cluster.told(cluster.read(1, 'x', 'eventual'))).toBe('a');
@@ -71,12 +71,12 @@ describe('levels', () => {
     const write = cluster.write(1, 'x', 'a', 'causal', { token: new Uint8Array(0) });
     cluster.run(10 * MS);
     const token = sessionToken(cluster.answers.get(write));
-    expect(cluster.later(cluster.read(3, 'x', 'causal', { token }))).toBe('NotApplied: BehindToken');
+    expect(cluster.runAndGetOutcome(cluster.read(3, 'x', 'causal', { token }))).toBe('NotApplied: BehindToken');
     const waiting = cluster.read(3, 'x', 'causal', { token, timeoutUs: 5 * SECOND });
     cluster.run(100 * MS);
     expect(cluster.told(waiting)).toBeNull();
     cluster.heal();
-    expect(cluster.later(waiting, 2 * SECOND)).toBe('a');
+    expect(cluster.runAndGetOutcome(waiting, 2 * SECOND)).toBe('a');
   });
 
   it('a causal read returns the newest version whose causes have arrived; an eventual read returns the newest (REG3, G11)', () => {
@@ -106,58 +106,58 @@ describe('levels', () => {
       'NotApplied: NoMajority',
     ]);
     cluster5.heal();
-    expect(cluster5.later(cluster5.read(1, 'x', 'strong'))).toBe('b');
+    expect(cluster5.runAndGetOutcome(cluster5.read(1, 'x', 'strong'))).toBe('b');
   });
 
   it('a strong read takes one round trip if all members agree (REG4)', () => {
     const cluster = new RegistersCluster(3);
-    cluster.later(cluster.write(1, 'x', 'a', 'strong'));
+    cluster.runAndGetOutcome(cluster.write(1, 'x', 'a', 'strong'));
     let storeMessages = 0;
     cluster.cut = (_, __, message) => {
       if (message.type === 'store') storeMessages++;
       return false;
     };
-    expect(cluster.later(cluster.read(2, 'x', 'strong'), MS)).toBe('a');
+    expect(cluster.runAndGetOutcome(cluster.read(2, 'x', 'strong'), MS)).toBe('a');
     expect(storeMessages).toBe(0);
   });
 
   it('a strong read ensures that a majority holds the version that it returns (REG4, G2)', () => {
     const cluster = new RegistersCluster(3);
     cluster.cut = (from, _, message) => from === 1 && carriesVersion(message.type);
-    expect(cluster.later(cluster.write(1, 'x', 'a', 'strong'))).toBe('Unknown: NoMajority');
+    expect(cluster.runAndGetOutcome(cluster.write(1, 'x', 'a', 'strong'))).toBe('Unknown: NoMajority');
     cluster.cut = (from, to, message) => from === 3 || to === 3 || (from === 1 && message.type === 'delta');
-    expect(cluster.later(cluster.read(2, 'x', 'strong'))).toBe('a');
+    expect(cluster.runAndGetOutcome(cluster.read(2, 'x', 'strong'))).toBe('a');
     cluster.cut = (from, to) => from === 1 || to === 1;
-    expect(cluster.later(cluster.read(3, 'x', 'strong'))).toBe('a');
+    expect(cluster.runAndGetOutcome(cluster.read(3, 'x', 'strong'))).toBe('a');
   });
 
   it('a strong write gets a higher tag than a majority has, even with a slow clock (REG4, G3)', () => {
     const cluster = new RegistersCluster(3);
     cluster.member(1).wallMs -= 400;
     cluster.cut = (_, to, message) => to === 1 && carriesVersion(message.type);
-    cluster.later(cluster.write(2, 'x', 'a', 'strong'), MS);
-    cluster.later(cluster.write(1, 'x', 'b', 'strong'), MS);
+    cluster.runAndGetOutcome(cluster.write(2, 'x', 'a', 'strong'), MS);
+    cluster.runAndGetOutcome(cluster.write(1, 'x', 'b', 'strong'), MS);
     cluster.heal();
-    expect(cluster.later(cluster.read(3, 'x', 'strong'))).toBe('b');
+    expect(cluster.runAndGetOutcome(cluster.read(3, 'x', 'strong'))).toBe('b');
   });
 
   it('a strong read that finds a newer version restarts with it until a majority agrees (REG5, G4)', () => {
     const cluster = new RegistersCluster(3);
-    cluster.later(cluster.write(2, 'x', 'old', 'strong'));
+    cluster.runAndGetOutcome(cluster.write(2, 'x', 'old', 'strong'));
     cluster.member(1).wallMs -= 450;
     // The read gets replies that were sent before the strong write.
     cluster.cut = (from, to) => (from === 1 && to === 3) || (from === 3 && to === 1);
-    cluster.keep = (_, to, message) => to === 1 && message.type === 'queried';
+    cluster.holdFilter = (_, to, message) => to === 1 && message.type === 'queried';
     const read = cluster.read(1, 'x', 'strong', { timeoutUs: 10 * SECOND });
     cluster.deliver();
-    cluster.keep = (_, to, message) => to === 1 && carriesVersion(message.type);
-    const answers = cluster.kept;
-    cluster.kept = [];
-    expect(cluster.later(cluster.write(2, 'x', 'strong', 'strong'), MS)).toBe('written at strong');
-    cluster.keep = (from, _, message) => from === 1 && message.type === 'push';
-    expect(cluster.later(cluster.write(1, 'x', 'weaker', 'eventual'), MS)).toBe('written at eventual');
-    cluster.keep = () => false;
-    cluster.kept = answers;
+    cluster.holdFilter = (_, to, message) => to === 1 && carriesVersion(message.type);
+    const answers = cluster.heldMessages;
+    cluster.heldMessages = [];
+    expect(cluster.runAndGetOutcome(cluster.write(2, 'x', 'strong', 'strong'), MS)).toBe('written at strong');
+    cluster.holdFilter = (from, _, message) => from === 1 && message.type === 'push';
+    expect(cluster.runAndGetOutcome(cluster.write(1, 'x', 'weaker', 'eventual'), MS)).toBe('written at eventual');
+    cluster.holdFilter = () => false;
+    cluster.heldMessages = answers;
     cluster.release();
     cluster.run(100 * MS);
     expect(cluster.told(read)).toBe('strong');
@@ -165,9 +165,11 @@ describe('levels', () => {
 
   it('a degraded strong request reports the level it got (REG12)', () => {
     const cluster = new RegistersCluster(3);
-    cluster.later(cluster.write(1, 'x', 'a', 'strong'));
+    cluster.runAndGetOutcome(cluster.write(1, 'x', 'a', 'strong'));
     cluster.partition([1], [2, 3]);
-    expect(cluster.later(cluster.write(1, 'x', 'b', 'strong', { degradeTo: 'eventual' }))).toBe('written at eventual');
+    expect(cluster.runAndGetOutcome(cluster.write(1, 'x', 'b', 'strong', { degradeTo: 'eventual' }))).toBe(
+      'written at eventual',
+    );
     const read = cluster.read(1, 'x', 'strong', { degradeTo: 'eventual' });
     cluster.run(SECOND);
     expect(cluster.answers.get(read)).toMatchObject({ type: 'read', level: 'eventual', reached: [1] });
@@ -185,12 +187,12 @@ describe('levels', () => {
     expect(cluster.told(read)).toBeNull();
     expect(cluster.replica(1).deadlineUs()).toBeGreaterThan(cluster.nowUs);
     cluster.heal();
-    cluster.slow.add(1);
+    cluster.slowDisks.add(1);
     const slow = cluster.write(1, 'y', 'b', 'strong', { degradeTo: 'eventual' });
     cluster.run(160 * MS);
     expect(cluster.told(slow)).toBeNull();
     expect(cluster.replica(1).deadlineUs()).toBeGreaterThan(cluster.nowUs);
-    cluster.slow.clear();
+    cluster.slowDisks.clear();
     cluster.partition([1], [2, 3]);
     cluster.run(MS);
     expect(cluster.told(slow)).toBe('written at eventual');
@@ -199,7 +201,7 @@ describe('levels', () => {
   it('a bucket for strong writes rejects weaker ones (REG13)', () => {
     const cluster = new RegistersCluster(3, { buckets: [{ prefix: 'locks/', admits: 'strong' }] });
     expect(cluster.told(cluster.write(1, 'locks/a', 'b', 'eventual'))).toBe('NotApplied: LevelRefused');
-    expect(cluster.later(cluster.write(1, 'locks/a', 'b', 'strong'))).toBe('written at strong');
+    expect(cluster.runAndGetOutcome(cluster.write(1, 'locks/a', 'b', 'strong'))).toBe('written at strong');
     expect(cluster.told(cluster.read(1, 'locks/a', 'eventual'))).toBe('b');
   });
 
@@ -211,7 +213,7 @@ describe('levels', () => {
       ['b/1', 'z'],
       ['a/3', null],
     ] as const) {
-      cluster.later(cluster.write(1, key, value, 'eventual'));
+      cluster.runAndGetOutcome(cluster.write(1, key, value, 'eventual'));
     }
     const range = { type: 'range', prefix: 'a/', limit: 10, degradeTo: null, timeoutUs: SECOND, token: null } as const;
     for (const level of ['weak', 'eventual', 'causal'] as const) {
@@ -226,10 +228,10 @@ describe('outcomes', () => {
   it('an unfinished write is Unknown, and a retry with its tag undoes no later write (REG6, G5)', () => {
     const cluster = new RegistersCluster(3);
     const tag = makeUnknownWrite(cluster, 'x', 'a');
-    expect(cluster.later(cluster.write(2, 'x', 'b', 'strong'))).toBe('written at strong');
-    expect(cluster.later(cluster.write(1, 'x', 'a', 'strong', { tag }))).toBe('written at strong');
-    expect(cluster.later(cluster.write(3, 'x', 'a', 'strong', { tag }))).toBe('written at strong');
-    expect(cluster.later(cluster.read(2, 'x', 'strong'))).toBe('b');
+    expect(cluster.runAndGetOutcome(cluster.write(2, 'x', 'b', 'strong'))).toBe('written at strong');
+    expect(cluster.runAndGetOutcome(cluster.write(1, 'x', 'a', 'strong', { tag }))).toBe('written at strong');
+    expect(cluster.runAndGetOutcome(cluster.write(3, 'x', 'a', 'strong', { tag }))).toBe('written at strong');
+    expect(cluster.runAndGetOutcome(cluster.read(2, 'x', 'strong'))).toBe('b');
   });
 
   it('if a member that cannot vote yet rejects a retried write, the write stays unknown (REG6, REG8)', () => {
@@ -239,7 +241,7 @@ describe('outcomes', () => {
     cluster.cut = (from, to) => from === 1 || to === 1;
     cluster.start(2);
     const retry = cluster.write(2, 'x', 'a', 'strong', { tag });
-    expect(cluster.later(retry)).toBe('Unknown: NotJoined');
+    expect(cluster.runAndGetOutcome(retry)).toBe('Unknown: NotJoined');
     expect(cluster.answers.get(retry)).toMatchObject({ tag });
   });
 
@@ -252,14 +254,19 @@ describe('outcomes', () => {
   it('a write that was never sent to a peer is reported as NotApplied (REG6)', () => {
     const cluster = new RegistersCluster(3);
     cluster.partition([1], [2, 3]);
-    expect(cluster.later(cluster.write(1, 'x', 'a', 'strong'))).toBe('NotApplied: NoMajority');
+    expect(cluster.runAndGetOutcome(cluster.write(1, 'x', 'a', 'strong'))).toBe('NotApplied: NoMajority');
     cluster.heal();
     cluster.run(20 * SECOND);
-    expect(cluster.later(cluster.read(1, 'x', 'strong'))).toBe('absent');
+    expect(cluster.runAndGetOutcome(cluster.read(1, 'x', 'strong'))).toBe('absent');
   });
 
   it('the maximum timestamp is rejected in messages and as a retry’s tag (REG10, G14)', () => {
-    const maxTag: Tag = { time: { physicalMs: MAX_PHYSICAL_MS, logical: 65_535 }, member: 1, incarnation: 101, boot: 1 };
+    const maxTag: Tag = {
+      time: { physicalMs: MAX_PHYSICAL_MS, logical: 65_535 },
+      member: 1,
+      incarnation: 101,
+      boot: 1,
+    };
     const writer = new ByteWriter();
     TAG.encode(writer, maxTag);
     expect(() => TAG.decode(new ByteReader(writer.finish()))).toThrow(
@@ -276,7 +283,7 @@ describe('outcomes', () => {
     expect(cluster.told(cluster.write(1, 'x', 'a', 'strong', { tag }))).toBe('NotApplied: InvalidRequest');
     const token = encodeToken(configurationId([1, 2, 3]), { dots: VectorClock.empty, latest: time });
     expect(cluster.told(cluster.write(1, 'x', 'a', 'causal', { token }))).toBe('NotApplied: MalformedToken');
-    expect(cluster.later(cluster.write(1, 'x', 'b', 'eventual'))).toBe('written at eventual');
+    expect(cluster.runAndGetOutcome(cluster.write(1, 'x', 'b', 'eventual'))).toBe('written at eventual');
     expect(cluster.told(cluster.read(2, 'x', 'eventual'))).toBe('b');
   });
 
@@ -306,7 +313,7 @@ describe('outcomes', () => {
 describe('disks and directories', () => {
   it('no write is answered or sent before it is durable, even when it is retransmitted (REG7, G7)', () => {
     const cluster = new RegistersCluster(3);
-    cluster.slow.add(1);
+    cluster.slowDisks.add(1);
     let leakedMessages = 0;
     cluster.cut = (from, _, message) => {
       if (from === 1 && JSON.stringify(message).includes('"key":"x"') && message.type !== 'query') leakedMessages++;
@@ -316,7 +323,7 @@ describe('disks and directories', () => {
     const strong = cluster.write(1, 'x', 'b', 'strong', { timeoutUs: 20 * SECOND });
     cluster.run(5 * SECOND);
     expect([leakedMessages, cluster.told(eventual), cluster.told(strong)]).toEqual([0, null, null]);
-    cluster.slow.clear();
+    cluster.slowDisks.clear();
     cluster.run(SECOND);
     expect([cluster.told(eventual), cluster.told(strong)]).toEqual(['written at eventual', 'written at strong']);
     expect(leakedMessages).toBeGreaterThan(0);
@@ -325,36 +332,37 @@ describe('disks and directories', () => {
   it('a wiped member votes only after it has fetched every write it may have acknowledged (REG8, G6)', () => {
     const cluster = new RegistersCluster(3);
     cluster.cut = (from, to) => from === 3 || to === 3;
-    expect(cluster.later(cluster.write(1, 'x', 'a', 'strong'))).toBe('written at strong');
+    expect(cluster.runAndGetOutcome(cluster.write(1, 'x', 'a', 'strong'))).toBe('written at strong');
     cluster.wipe(2);
     cluster.cut = (from, to) => from === 1 || to === 1;
     cluster.start(2);
     cluster.run(5 * SECOND);
     expect(cluster.replica(2).status().joined).toBe(false);
-    expect(cluster.later(cluster.read(3, 'x', 'strong'))).toBe('NotApplied: NoMajority');
-    expect(cluster.later(cluster.read(2, 'x', 'strong'))).toBe('NotApplied: NotJoined');
+    expect(cluster.runAndGetOutcome(cluster.read(3, 'x', 'strong'))).toBe('NotApplied: NoMajority');
+    expect(cluster.runAndGetOutcome(cluster.read(2, 'x', 'strong'))).toBe('NotApplied: NotJoined');
     cluster.heal();
     cluster.run(5 * SECOND);
     expect(cluster.replica(2).status().joined).toBe(true);
     cluster.cut = (from, to) => from === 1 || to === 1;
-    expect(cluster.later(cluster.read(3, 'x', 'strong'))).toBe('a');
+    expect(cluster.runAndGetOutcome(cluster.read(3, 'x', 'strong'))).toBe('a');
   });
 
   it('a reply from a replaced directory does not count (REG8, G6)', () => {
     const cluster = new RegistersCluster(3);
-    cluster.keep = (from, to, message) => from === 2 && to === 1 && message.type === 'stored';
+    cluster.holdFilter = (from, to, message) => from === 2 && to === 1 && message.type === 'stored';
     cluster.cut = (from, to, message) =>
       (from === 1 && to === 3) || (from === 3 && to === 1 && message.type === 'stored');
     const write = cluster.write(1, 'x', 'a', 'strong', { timeoutUs: 60 * SECOND });
     cluster.run(MS);
-    const oldReplies = cluster.kept;
+    const oldReplies = cluster.heldMessages;
     expect(oldReplies.length).toBeGreaterThan(0);
-    cluster.keep = () => false;
-    cluster.cut = (from, to, message) => message.type === 'store' || (from === 1 && carriesVersion(message.type) && to > 0);
+    cluster.holdFilter = () => false;
+    cluster.cut = (from, to, message) =>
+      message.type === 'store' || (from === 1 && carriesVersion(message.type) && to > 0);
     cluster.wipe(2);
     cluster.start(2);
     cluster.run(10 * SECOND);
-    cluster.kept = oldReplies;
+    cluster.heldMessages = oldReplies;
     cluster.release();
     expect(cluster.told(write)).toBeNull();
   });
@@ -363,7 +371,7 @@ describe('disks and directories', () => {
     const cluster5 = new RegistersCluster(5);
     const isHiddenFromMinority = (to: number, { type }: RegisterMessage) => to >= 4 && carriesVersion(type);
     cluster5.cut = (from, to, message) => from < 4 && isHiddenFromMinority(to, message);
-    expect(cluster5.later(cluster5.write(1, 'x', 'a', 'strong'))).toBe('written at strong');
+    expect(cluster5.runAndGetOutcome(cluster5.write(1, 'x', 'a', 'strong'))).toBe('written at strong');
     for (const id of [2, 3]) cluster5.wipe(id);
     cluster5.cut = (from, to, message) => from === 1 || to === 1 || (from < 4 && isHiddenFromMinority(to, message));
     for (const id of [2, 3]) cluster5.start(id);
@@ -374,23 +382,23 @@ describe('disks and directories', () => {
     cluster5.run(2 * SECOND);
     expect([2, 3].map((id) => cluster5.replica(id).status().joined)).toEqual([true, false]);
     cluster5.partition([1, 2], [3, 4, 5]);
-    expect(cluster5.later(cluster5.read(5, 'x', 'strong'))).toBe('NotApplied: NoMajority');
+    expect(cluster5.runAndGetOutcome(cluster5.read(5, 'x', 'strong'))).toBe('NotApplied: NoMajority');
   });
 
   it('a delayed message from an unknown earlier directory does not replace the current one (REG8)', () => {
     const cluster = new RegistersCluster(3);
     cluster.wipe(3);
-    cluster.keep = (from, to) => from === 3 && to === 1;
+    cluster.holdFilter = (from, to) => from === 3 && to === 1;
     cluster.start(3);
     cluster.run(SECOND);
-    cluster.keep = () => false;
+    cluster.holdFilter = () => false;
     cluster.wipe(3);
     cluster.start(3);
     cluster.run(SECOND);
     cluster.release();
     cluster.run(2 * SECOND);
     cluster.cut = (from, to) => from === 2 || to === 2;
-    expect(cluster.later(cluster.write(3, 'x', 'a', 'strong'))).toBe('written at strong');
+    expect(cluster.runAndGetOutcome(cluster.write(3, 'x', 'a', 'strong'))).toBe('written at strong');
   });
 
   it('writes in a lost log are recovered from the other members (REG14)', () => {
@@ -411,7 +419,7 @@ describe('disks and directories', () => {
   function createClusterAfterLostWrite(): RegistersCluster {
     const cluster = new RegistersCluster(3);
     const logLength = cluster.member(1).log.length;
-    cluster.later(cluster.write(1, 'old', 'a', 'strong'), SECOND);
+    cluster.runAndGetOutcome(cluster.write(1, 'old', 'a', 'strong'), SECOND);
     cluster.crash(1);
     cluster.member(1).log.length = logLength;
     cluster.cut = (_, __, { type }) => ['pull', 'delta', 'audit'].includes(type);
@@ -421,14 +429,14 @@ describe('disks and directories', () => {
 
   it('a strong write reaches a majority, even if its member lost its log tail and reuses a dot (REG4)', () => {
     const cluster = createClusterAfterLostWrite();
-    expect(cluster.later(cluster.write(1, 'new', 'b', 'strong'))).toBe('written at strong');
+    expect(cluster.runAndGetOutcome(cluster.write(1, 'new', 'b', 'strong'))).toBe('written at strong');
     cluster.crash(1);
-    expect(cluster.later(cluster.read(2, 'new', 'strong'))).toBe('b');
+    expect(cluster.runAndGetOutcome(cluster.read(2, 'new', 'strong'))).toBe('b');
   });
 
   it('two writes with the same dot both reach every member (REG14)', () => {
     const cluster = createClusterAfterLostWrite();
-    expect(cluster.later(cluster.write(1, 'new', 'b', 'eventual'))).toBe('written at eventual');
+    expect(cluster.runAndGetOutcome(cluster.write(1, 'new', 'b', 'eventual'))).toBe('written at eventual');
     cluster.cut = () => false;
     cluster.run(30 * SECOND);
     for (const id of cluster.ids) {
@@ -438,9 +446,9 @@ describe('disks and directories', () => {
 
   it('a member stops if its log has lost a deletion that no other member remembers (REG9, REG21)', () => {
     const cluster = new RegistersCluster(3);
-    cluster.later(cluster.write(1, 'x', 'a', 'strong'), SECOND);
+    cluster.runAndGetOutcome(cluster.write(1, 'x', 'a', 'strong'), SECOND);
     const logLength = cluster.member(3).log.length;
-    cluster.later(cluster.write(1, 'x', null, 'strong'), 30 * SECOND);
+    cluster.runAndGetOutcome(cluster.write(1, 'x', null, 'strong'), 30 * SECOND);
     expect(cluster.ids.map((id) => cluster.replica(id).status().records)).toEqual([0, 0, 0]);
     cluster.crash(3);
     cluster.member(3).log.length = logLength;
@@ -462,7 +470,7 @@ describe('disks and directories', () => {
     const { log } = cluster.member(3);
     log.length = log.findLastIndex(({ type }) => type === 'bind');
     cluster.start(3);
-    cluster.later(cluster.write(1, 'x', 'a', 'eventual'), 2 * SECOND);
+    cluster.runAndGetOutcome(cluster.write(1, 'x', 'a', 'eventual'), 2 * SECOND);
     expect(cluster.ids.map((id) => cluster.replica(id).status())).toMatchObject([
       { bound: true, away: [], hintBacklog: 0 },
       { bound: true, away: [], hintBacklog: 0 },
@@ -472,24 +480,24 @@ describe('disks and directories', () => {
 
   it('a member continues unchanged after it was saved and loaded during a write', () => {
     const cluster = new RegistersCluster(3);
-    cluster.keep = (_, __, message) => message.type === 'stored';
+    cluster.holdFilter = (_, __, message) => message.type === 'stored';
     const write = cluster.write(1, 'x', 'a', 'strong');
     cluster.deliver();
     for (const id of cluster.ids) cluster.reload(id);
-    cluster.keep = () => false;
+    cluster.holdFilter = () => false;
     cluster.release();
-    expect(cluster.later(write)).toBe('written at strong');
-    expect(cluster.later(cluster.read(3, 'x', 'strong'))).toBe('a');
+    expect(cluster.runAndGetOutcome(write)).toBe('written at strong');
+    expect(cluster.runAndGetOutcome(cluster.read(3, 'x', 'strong'))).toBe('a');
   });
 });
 
 describe('tombstones', () => {
   it('tombstones are kept while a member is reported down, and collected once all members have them (REG9, G8, G12)', () => {
     const cluster = new RegistersCluster(3);
-    cluster.later(cluster.write(1, 'x', 'a', 'eventual'));
+    cluster.runAndGetOutcome(cluster.write(1, 'x', 'a', 'eventual'));
     cluster.run(SECOND);
     cluster.cut = (from, to) => from === 3 || to === 3;
-    cluster.later(cluster.write(1, 'x', null, 'eventual'));
+    cluster.runAndGetOutcome(cluster.write(1, 'x', null, 'eventual'));
     cluster.run(30 * SECOND);
     expect(cluster.replica(1).status()).toMatchObject({ records: 1, away: [3] });
     cluster.heal();
@@ -501,16 +509,16 @@ describe('tombstones', () => {
 
   it('a delayed version, even a weak one, stays deleted after its tombstone was collected (REG9, G13)', () => {
     const cluster = new RegistersCluster(3);
-    cluster.keep = (_, to, message) => to === 3 && (message.type === 'push' || message.type === 'weak');
-    cluster.later(cluster.write(1, 'x', 'a', 'eventual'), MS);
+    cluster.holdFilter = (_, to, message) => to === 3 && (message.type === 'push' || message.type === 'weak');
+    cluster.runAndGetOutcome(cluster.write(1, 'x', 'a', 'eventual'), MS);
     cluster.write(1, 'y', 'b', 'weak');
     cluster.run(MS);
-    const delayedMessages = cluster.kept;
-    cluster.keep = () => false;
-    for (const key of ['x', 'y']) cluster.later(cluster.write(2, key, null, 'eventual'));
+    const delayedMessages = cluster.heldMessages;
+    cluster.holdFilter = () => false;
+    for (const key of ['x', 'y']) cluster.runAndGetOutcome(cluster.write(2, key, null, 'eventual'));
     cluster.run(30 * SECOND);
     expect(cluster.replica(3).status()).toMatchObject({ records: 0, collected: 2 });
-    cluster.kept = delayedMessages;
+    cluster.heldMessages = delayedMessages;
     cluster.release();
     cluster.run(30 * SECOND);
     for (const key of ['x', 'y']) expect(cluster.told(cluster.read(3, key, 'eventual'))).toBe('absent');
@@ -524,7 +532,7 @@ describe('clocks', () => {
     cluster.run(2 * SECOND);
     expect(cluster.told(cluster.write(1, 'x', 'a', 'eventual'))).toBe('NotApplied: ClockDrift');
     expect(cluster.replica(1).status().counters.driftRefusals).toBeGreaterThan(0);
-    expect(cluster.later(cluster.write(2, 'x', 'b', 'eventual'))).toBe('written at eventual');
+    expect(cluster.runAndGetOutcome(cluster.write(2, 'x', 'b', 'eventual'))).toBe('written at eventual');
   });
 
   it('a tag from far in the future neither prevents strong writes nor moves a clock (REG10, G14)', () => {
@@ -543,13 +551,13 @@ describe('clocks', () => {
     const push = { type: 'push', version } as const;
     cluster.replica(3).step(now, { type: 'receive', from: 2, epoch: 0, directory: 201, addressee: 301, message: push });
     cluster.run(2 * SECOND);
-    expect(cluster.later(cluster.read(1, 'x', 'strong'))).toBe('future');
+    expect(cluster.runAndGetOutcome(cluster.read(1, 'x', 'strong'))).toBe('future');
     const write = cluster.write(1, 'x', 'now', 'strong');
-    expect(cluster.later(write)).toBe('written at strong');
+    expect(cluster.runAndGetOutcome(write)).toBe('written at strong');
     expect(cluster.answers.get(write)).toMatchObject({ tag: { time: { physicalMs: 9_000_000_000, logical: 1 } } });
-    expect(cluster.later(cluster.read(3, 'x', 'strong'))).toBe('now');
+    expect(cluster.runAndGetOutcome(cluster.read(3, 'x', 'strong'))).toBe('now');
     const other = cluster.write(3, 'other', 'b', 'eventual');
-    expect(cluster.later(other)).toBe('written at eventual');
+    expect(cluster.runAndGetOutcome(other)).toBe('written at eventual');
     const outcome = cluster.answers.get(other);
     expect(outcome?.type === 'written' && outcome.tag.time.physicalMs < 9_000_000_000).toBe(true);
   });

@@ -125,7 +125,7 @@ export class Registers extends Archived {
       membership: this.#context.membership,
       voting: this.#antiEntropy.voting(),
       joined: store.joined,
-      bound: this.#antiEntropy.boundEverywhere,
+      bound: this.#antiEntropy.isBoundEverywhere,
       records: store.records,
       uncovered: store.uncovered,
       vector: store.vector,
@@ -192,13 +192,13 @@ export class Registers extends Archived {
   #onReceive({ from, directory, addressee, message }: Extract<RegisterEvent, { type: 'receive' }>): void {
     const { store, rules, peers } = this.#context;
     if (!peers.includes(from)) return;
-    if (rules.knowsGoneDirectories && store.isGone(directory)) return;
+    if (rules.knowsGoneDirectories && store.isRetired(directory)) return;
     if (message.type === 'join') return this.#antiEntropy.onJoin(from, directory, addressee, message);
     // A peer can send its nonce before this member knows the peer's directory.
     if (message.type === 'prove') return this.#antiEntropy.join(from, message.proof);
-    if (rules.knowsGoneDirectories && store.binding(from) !== directory) return;
+    if (rules.knowsGoneDirectories && store.boundDirectory(from) !== directory) return;
     const hasVersion = message.type === 'push' || message.type === 'store';
-    if (hasVersion && !this.#antiEntropy.canJudge(from)) return;
+    if (hasVersion && !this.#antiEntropy.canDetectStale(from)) return;
     this.#onMessage(from, directory, message);
   }
 
@@ -290,7 +290,7 @@ export class Registers extends Archived {
         break;
       case 'moved':
         this.#antiEntropy.follow();
-        this.#coordinator.onMoved();
+        this.#coordinator.onMembershipChanged();
         break;
       case 'logged':
         if (version !== undefined) this.#coordinator.onLogged(continuation.operation, continuation.round, version);

@@ -196,14 +196,14 @@ export const REQUEST: Codec<RegisterRequest> = REQUESTS;
 const MAX_RANGE_ENTRIES = 10_000;
 
 /** The bucket rules that decide which requests a key allows. */
-export interface Admission {
+export interface BucketPolicies {
   readonly admits: (key: string) => Bucket['admits'];
   /** Whether any key that starts with the prefix keeps siblings. */
   readonly hasSiblings: (prefix: string) => boolean;
 }
 
 /** Returns why a request is rejected, or null if it may start. */
-export function checkRequest(request: RegisterRequest, buckets: Admission): FailureCode | null {
+export function checkRequest(request: RegisterRequest, buckets: BucketPolicies): FailureCode | null {
   const name = request.type === 'range' ? request.prefix : request.key;
   if (isNameTooLong(name) || !isValidTimeout(request.timeoutUs)) return 'InvalidRequest';
   switch (request.type) {

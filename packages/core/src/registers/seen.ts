@@ -103,7 +103,9 @@ export function decodeContext(configuration: number, key: string, bytes: Uint8Ar
     const context = CONTEXT.decode(reader);
     reader.end();
     const matchesStoreAndKey = context.configuration === configuration && context.key === crc32c(utf8(key));
-    return context.format === CONTEXT_FORMAT && matchesStoreAndKey && isAcceptableTime(context.seen.latest) ? context.seen : null;
+    return context.format === CONTEXT_FORMAT && matchesStoreAndKey && isAcceptableTime(context.seen.latest)
+      ? context.seen
+      : null;
   } catch (cause) {
     if (cause instanceof PolderError) return null;
     throw cause;

@@ -7,14 +7,14 @@ import { describe, expect, it } from 'vitest';
 import { MAX_PHYSICAL_MS, VectorClock } from '../clocks/index.ts';
 import {
   type ClusterSettings,
-  causeBeyondReach,
   MS,
   RegistersCluster,
   type SiblingsRead,
+  writeHiddenCause,
 } from '../verification/protocols/registers/manual-cluster.ts';
 import { configurationId } from './options.ts';
 import type { RegisterRequest } from './request.ts';
-import { decodeContext, encodeContext, EMPTY_CAUSAL_CONTEXT } from './seen.ts';
+import { decodeContext, EMPTY_CAUSAL_CONTEXT, encodeContext } from './seen.ts';
 import { compareTags, type Tag } from './version.ts';
 
 const SECOND = 1_000 * MS;
@@ -34,14 +34,14 @@ describe('siblings', () => {
   it('all concurrent writes are kept; a write with the context of a read replaces what that read returned (REG15)', () => {
     const cluster = createCluster();
     cluster.partition([1], [2, 3]);
-    cluster.later(cluster.writeSibling(1, KEY, 'a'), MS);
-    cluster.later(cluster.writeSibling(2, KEY, 'b'), MS);
+    cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, 'a'), MS);
+    cluster.runAndGetOutcome(cluster.writeSibling(2, KEY, 'b'), MS);
     cluster.heal();
     cluster.run(2 * SECOND);
     const read = cluster.siblings(3, KEY);
     expect([...read.values].sort()).toEqual(['a', 'b']);
-    cluster.later(cluster.writeSibling(1, KEY, 'unseen'));
-    cluster.later(cluster.writeSibling(3, KEY, 'a+b', { context: read.context }));
+    cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, 'unseen'));
+    cluster.runAndGetOutcome(cluster.writeSibling(3, KEY, 'a+b', { context: read.context }));
     cluster.run(2 * SECOND);
     for (const id of cluster.ids) expect([...cluster.siblings(id, KEY).values].sort()).toEqual(['a+b', 'unseen']);
   });
@@ -49,9 +49,9 @@ describe('siblings', () => {
   it('a client can use a context at another member, even one that has not yet seen the siblings (REG15)', () => {
     const cluster = createCluster();
     cluster.partition([1], [2, 3]);
-    cluster.later(cluster.writeSibling(1, KEY, 'a'), MS);
+    cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, 'a'), MS);
     const { context } = cluster.siblings(1, KEY);
-    expect(cluster.later(cluster.writeSibling(3, KEY, 'b', { context }))).toBe('written at eventual');
+    expect(cluster.runAndGetOutcome(cluster.writeSibling(3, KEY, 'b', { context }))).toBe('written at eventual');
     cluster.heal();
     cluster.run(2 * SECOND);
     for (const id of cluster.ids) expect(cluster.siblings(id, KEY).values).toEqual(['b']);
@@ -79,7 +79,7 @@ describe('siblings', () => {
       fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
         const cluster = createCluster({ limits: { siblings: 100 } });
         cluster.cut = (_, __, { type }) => type === 'delta' || type === 'repair';
-        cluster.keep = (_, __, { type }) => type === 'push';
+        cluster.holdFilter = (_, __, { type }) => type === 'push';
         const written = new Set<string>();
         const seen = new Set<string>();
         let read: SiblingsRead = { values: [], context: new Uint8Array(0) };
@@ -89,14 +89,14 @@ describe('siblings', () => {
           else {
             const value = act === 'write' ? `${i}` : null;
             const context = pick % 3 === 0 ? new Uint8Array(0) : read.context;
-            expect(cluster.later(cluster.writeSibling(member, KEY, value, { context }), MS)).toBe(
+            expect(cluster.runAndGetOutcome(cluster.writeSibling(member, KEY, value, { context }), MS)).toBe(
               'written at eventual',
             );
             if (value !== null) written.add(value);
             if (context.length > 0) for (const each of read.values) seen.add(each);
           }
         }
-        while (cluster.kept.length > 0) deliverOne(cluster, steps.length * 7);
+        while (cluster.heldMessages.length > 0) deliverOne(cluster, steps.length * 7);
         cluster.heal();
         cluster.run(3 * SECOND);
         const survivors = [...written].filter((value) => !seen.has(value)).sort();
@@ -112,10 +112,10 @@ describe('siblings', () => {
 
   it('writes that become durable with the same sync are all kept (REG15, G9)', () => {
     const cluster = createCluster();
-    cluster.slow.add(1);
+    cluster.slowDisks.add(1);
     const writes = ['a', 'b', 'c'].map((value) => cluster.writeSibling(1, KEY, value, { timeoutUs: 9 * SECOND }));
     cluster.run(SECOND);
-    cluster.slow.clear();
+    cluster.slowDisks.clear();
     cluster.run(2 * SECOND);
     expect(writes.map((write) => cluster.told(write))).toEqual(Array.from({ length: 3 }, () => 'written at eventual'));
     for (const id of cluster.ids) expect([...cluster.siblings(id, KEY).values].sort()).toEqual(['a', 'b', 'c']);
@@ -123,35 +123,35 @@ describe('siblings', () => {
 
   it('a write that times out before it is durable is unknown, and has no tag to retry with (REG6, REG15)', () => {
     const cluster = createCluster();
-    cluster.slow.add(1);
+    cluster.slowDisks.add(1);
     const write = cluster.writeSibling(1, KEY, 'a');
     cluster.run(SECOND);
     expect(cluster.answers.get(write)).toMatchObject({ type: 'Unknown', code: 'TimedOut', tag: null });
-    cluster.slow.clear();
+    cluster.slowDisks.clear();
     cluster.run(SECOND);
     expect(cluster.siblings(3, KEY).values).toEqual(['a']);
   });
 
   it('a value whose request timed out before it was durable can be deleted like any other (REG15, G13)', () => {
     const cluster = createCluster();
-    cluster.slow.add(1);
-    expect(cluster.later(cluster.writeSibling(1, KEY, 'a'))).toBe('Unknown: TimedOut');
-    cluster.slow.clear();
+    cluster.slowDisks.add(1);
+    expect(cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, 'a'))).toBe('Unknown: TimedOut');
+    cluster.slowDisks.clear();
     cluster.run(SECOND);
     const { values, context } = cluster.siblings(2, KEY);
     expect(values).toEqual(['a']);
-    cluster.later(cluster.writeSibling(2, KEY, null, { context }), 30 * SECOND);
-    cluster.later(cluster.writeSibling(1, KEY, 'b'), SECOND);
+    cluster.runAndGetOutcome(cluster.writeSibling(2, KEY, null, { context }), 30 * SECOND);
+    cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, 'b'), SECOND);
     for (const id of cluster.ids) expect(cluster.siblings(id, KEY).values).toEqual(['b']);
   });
 
   it('a deletion removes the values that its client saw and keeps the others (REG15)', () => {
     const cluster = createCluster();
-    cluster.later(cluster.writeSibling(1, KEY, 'a'), 2 * SECOND);
+    cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, 'a'), 2 * SECOND);
     const { context } = cluster.siblings(2, KEY);
     cluster.partition([1], [2, 3]);
-    cluster.later(cluster.writeSibling(1, KEY, 'b'), MS);
-    cluster.later(cluster.writeSibling(2, KEY, null, { context }), MS);
+    cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, 'b'), MS);
+    cluster.runAndGetOutcome(cluster.writeSibling(2, KEY, null, { context }), MS);
     expect(cluster.siblings(3, KEY).values).toEqual([]);
     cluster.heal();
     cluster.run(30 * SECOND);
@@ -160,16 +160,16 @@ describe('siblings', () => {
 
   it('a deleted value stays deleted after its tombstone is removed, even if late copies arrive (REG15, REG9, G8, G13)', () => {
     const cluster = createCluster();
-    cluster.keep = (_, to, { type }) => to === 3 && type === 'push';
-    cluster.later(cluster.writeSibling(1, KEY, 'a'), MS);
-    const delayedMessages = cluster.kept;
+    cluster.holdFilter = (_, to, { type }) => to === 3 && type === 'push';
+    cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, 'a'), MS);
+    const delayedMessages = cluster.heldMessages;
     expect(delayedMessages.length).toBe(1);
-    cluster.keep = () => false;
+    cluster.holdFilter = () => false;
     const { context } = cluster.siblings(1, KEY);
-    cluster.later(cluster.writeSibling(2, KEY, null, { context }));
+    cluster.runAndGetOutcome(cluster.writeSibling(2, KEY, null, { context }));
     cluster.run(30 * SECOND);
     expect(cluster.ids.map((id) => cluster.replica(id).status().records)).toEqual([0, 0, 0]);
-    cluster.kept = delayedMessages;
+    cluster.heldMessages = delayedMessages;
     cluster.release();
     cluster.run(30 * SECOND);
     for (const id of cluster.ids) expect(cluster.siblings(id, KEY).values).toEqual([]);
@@ -177,36 +177,36 @@ describe('siblings', () => {
 
   it('dots are not reused after a tombstone is collected, even with an old context (REG15, G9, G13)', () => {
     const cluster = createCluster();
-    cluster.later(cluster.writeSibling(1, KEY, 'a'));
+    cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, 'a'));
     const first = cluster.siblings(1, KEY);
-    cluster.later(cluster.writeSibling(1, KEY, 'b', { context: first.context }));
+    cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, 'b', { context: first.context }));
     const second = cluster.siblings(1, KEY);
-    cluster.later(cluster.writeSibling(1, KEY, null, { context: second.context }));
+    cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, null, { context: second.context }));
     cluster.run(30 * SECOND);
     expect(cluster.replica(1).status().records).toBe(0);
-    cluster.later(cluster.writeSibling(2, KEY, 'c', { context: first.context }), SECOND);
-    cluster.later(cluster.writeSibling(1, KEY, 'd'), SECOND);
-    cluster.later(cluster.writeSibling(3, KEY, 'e', { context: second.context }), SECOND);
+    cluster.runAndGetOutcome(cluster.writeSibling(2, KEY, 'c', { context: first.context }), SECOND);
+    cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, 'd'), SECOND);
+    cluster.runAndGetOutcome(cluster.writeSibling(3, KEY, 'e', { context: second.context }), SECOND);
     for (const id of cluster.ids) expect([...cluster.siblings(id, KEY).values].sort()).toEqual(['c', 'd', 'e']);
   });
 
   it('a key at the sibling limit accepts only writes that replace some siblings (REG15, G9)', () => {
     const cluster = createCluster({ limits: { siblings: 4 } });
     for (let i = 0; i < 4; i++)
-      expect(cluster.later(cluster.writeSibling(1, KEY, `${i}`), MS)).toBe('written at eventual');
+      expect(cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, `${i}`), MS)).toBe('written at eventual');
     expect(cluster.told(cluster.writeSibling(1, KEY, 'too many'))).toBe('NotApplied: SiblingLimit');
     const { context } = cluster.siblings(1, KEY);
-    expect(cluster.later(cluster.writeSibling(1, KEY, 'all', { context }))).toBe('written at eventual');
+    expect(cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, 'all', { context }))).toBe('written at eventual');
     expect(cluster.siblings(1, KEY).values).toEqual(['all']);
   });
 
   it('the total size of a key’s siblings is limited to the maximum value size (REG15, G9)', () => {
     const cluster = createCluster();
     const largeValue = 'x'.repeat(600 * 1_024);
-    cluster.later(cluster.writeSibling(1, KEY, largeValue), MS);
+    cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, largeValue), MS);
     expect(cluster.told(cluster.writeSibling(1, KEY, largeValue))).toBe('NotApplied: SiblingLimit');
     const { context } = cluster.siblings(1, KEY);
-    expect(cluster.later(cluster.writeSibling(1, KEY, largeValue, { context }))).toBe('written at eventual');
+    expect(cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, largeValue, { context }))).toBe('written at eventual');
   });
 
   it('strong and ordinary requests for sibling keys are rejected, whatever level they would accept (REG16)', () => {
@@ -226,7 +226,7 @@ describe('siblings', () => {
   it('a context is rejected if it is damaged, from another key or store, or names unknown dots (REG16)', () => {
     const cluster = createCluster();
     const id = configurationId(cluster.ids, BUCKETS);
-    cluster.later(cluster.writeSibling(1, KEY, 'a'));
+    cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, 'a'));
     const { context } = cluster.siblings(1, KEY);
     const seen = decodeContext(id, KEY, context) ?? EMPTY_CAUSAL_CONTEXT;
     for (const bad of [
@@ -240,17 +240,19 @@ describe('siblings', () => {
       expect(cluster.told(cluster.writeSibling(1, KEY, 'b', { context: bad }))).toBe('NotApplied: MalformedContext');
     }
     const unknownOriginContext = encodeContext(id, KEY, { ...seen, dots: VectorClock.from([['1#555', 1]]) });
-    expect(cluster.later(cluster.writeSibling(2, KEY, 'b', { context: unknownOriginContext }))).toBe('NotApplied: BehindToken');
+    expect(cluster.runAndGetOutcome(cluster.writeSibling(2, KEY, 'b', { context: unknownOriginContext }))).toBe(
+      'NotApplied: BehindToken',
+    );
   });
 
   it('a causal read returns a sibling only when its causes have arrived, from any member (REG3, REG15, G11)', () => {
     const cluster = createCluster();
-    const token = causeBeyondReach(cluster);
-    cluster.later(cluster.writeSibling(1, KEY, 'effect', { level: 'causal', token }), MS);
-    cluster.later(cluster.writeSibling(2, KEY, 'other'), MS);
+    const token = writeHiddenCause(cluster);
+    cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, 'effect', { level: 'causal', token }), MS);
+    cluster.runAndGetOutcome(cluster.writeSibling(2, KEY, 'other'), MS);
     expect([...cluster.siblings(3, KEY).values].sort()).toEqual(['effect', 'other']);
     expect(cluster.siblings(3, KEY, 'causal').values).toEqual([]);
-    cluster.later(cluster.writeSibling(3, KEY, 'own'), MS);
+    cluster.runAndGetOutcome(cluster.writeSibling(3, KEY, 'own'), MS);
     expect(cluster.siblings(3, KEY, 'causal').values).toEqual(['own']);
     cluster.heal();
     cluster.run(2 * SECOND);
@@ -259,23 +261,23 @@ describe('siblings', () => {
 
   it('a wiped member reuses no dot, and gets all siblings back (REG8, REG15, G6)', () => {
     const cluster = createCluster();
-    for (const value of ['a', 'b']) cluster.later(cluster.writeSibling(1, KEY, value), SECOND);
+    for (const value of ['a', 'b']) cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, value), SECOND);
     cluster.wipe(1);
     cluster.start(1);
-    cluster.later(cluster.writeSibling(1, KEY, 'c'), MS);
+    cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, 'c'), MS);
     cluster.run(5 * SECOND);
     for (const id of cluster.ids) expect([...cluster.siblings(id, KEY).values].sort()).toEqual(['a', 'b', 'c']);
   });
 
   it('siblings survive a restart, and saving and loading at any moment (REG15)', () => {
     const cluster = createCluster();
-    cluster.later(cluster.writeSibling(1, KEY, 'a'), MS);
-    cluster.later(cluster.writeSibling(1, KEY, 'b'), MS);
-    cluster.slow.add(1);
+    cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, 'a'), MS);
+    cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, 'b'), MS);
+    cluster.slowDisks.add(1);
     const write = cluster.writeSibling(1, KEY, 'c', { timeoutUs: 9 * SECOND });
     for (const id of cluster.ids) cluster.reload(id);
     cluster.writeSibling(1, KEY, 'd', { timeoutUs: 9 * SECOND });
-    cluster.slow.clear();
+    cluster.slowDisks.clear();
     cluster.run(SECOND);
     expect(cluster.told(write)).toBe('written at eventual');
     cluster.crash(1);
@@ -286,7 +288,7 @@ describe('siblings', () => {
 
   it('a member does not start if its keys were written with other buckets (REG16)', () => {
     const cluster = createCluster();
-    cluster.later(cluster.writeSibling(1, KEY, 'a'));
+    cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, 'a'));
     const { log, boot } = cluster.member(1);
     const withoutBuckets = new RegistersCluster(3);
     withoutBuckets.crash(1);
@@ -297,8 +299,8 @@ describe('siblings', () => {
 
   it('a range contains each sibling, latest first', () => {
     const cluster = createCluster();
-    for (const value of ['a', 'b']) cluster.later(cluster.writeSibling(1, KEY, value), MS);
-    cluster.later(cluster.writeSibling(1, 'carts/y', 'c'), MS);
+    for (const value of ['a', 'b']) cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, value), MS);
+    cluster.runAndGetOutcome(cluster.writeSibling(1, 'carts/y', 'c'), MS);
     const range = {
       type: 'range',
       prefix: 'carts/',
@@ -330,12 +332,12 @@ export function invalidRequests(): RegisterRequest[] {
 
 /** Delivers one of the held messages, chosen by `pick`. */
 function deliverOne(cluster: RegistersCluster, pick: number): void {
-  const position = cluster.kept.length === 0 ? 0 : pick % cluster.kept.length;
-  const [message] = cluster.kept.splice(position, 1);
+  const position = cluster.heldMessages.length === 0 ? 0 : pick % cluster.heldMessages.length;
+  const [message] = cluster.heldMessages.splice(position, 1);
   if (message === undefined) return;
-  const others = cluster.kept;
-  cluster.kept = [message];
+  const others = cluster.heldMessages;
+  cluster.heldMessages = [message];
   cluster.release();
   cluster.run(MS);
-  cluster.kept.push(...others);
+  cluster.heldMessages.push(...others);
 }

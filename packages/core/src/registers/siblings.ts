@@ -8,7 +8,7 @@ import { DottedVersionVectorSet, HYBRID_TIME_ZERO, VectorClock } from '../clocks
 import { type Archive, Archived, mapBy } from '../consensus/codecs.ts';
 import type { RegistersContext } from './registers-context.ts';
 import type { FailureCode } from './request.ts';
-import { laterTime, type CausalContext } from './seen.ts';
+import { type CausalContext, laterTime } from './seen.ts';
 import {
   compareTags,
   MAX_VALUE_BYTES,
@@ -113,14 +113,19 @@ export class SiblingWriter extends Archived {
     const currentSet = toSiblingSet(base);
     const replaced = rules.replacesOnlySeen ? replaces.dots : replaces.dots.merge(currentSet.join());
     const remaining = currentSet.discard(replaced);
-    if (value !== null && rules.boundsSiblings && this.#exceedsLimits(currentSet, remaining, value)) return 'SiblingLimit';
+    if (value !== null && rules.boundsSiblings && this.#exceedsLimits(currentSet, remaining, value))
+      return 'SiblingLimit';
     // The new tag must be later than those of the replaced siblings, or this member could reuse one of their tags (zoo
     // rule G14).
     const tag = this.#context.newTag(key, laterTime(seen.latest, replaces.latest));
     if (tag === null) return 'ClockDrift';
     try {
-      const siblings = value === null ? remaining : currentSet.update(this.#nextDots(remaining, replaced), this.#id, { tag, value });
-      const version = { ...this.#context.createVersion(key, tag, null, collectDependencies(base, seen.dots)), siblings };
+      const siblings =
+        value === null ? remaining : currentSet.update(this.#nextDots(remaining, replaced), this.#id, { tag, value });
+      const version = {
+        ...this.#context.createVersion(key, tag, null, collectDependencies(base, seen.dots)),
+        siblings,
+      };
       if (rules.givesDotsOnce) this.#pending.set(key, version);
       return version;
     } catch (error) {

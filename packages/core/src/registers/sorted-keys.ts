@@ -37,7 +37,8 @@ export class SortedKeys {
   *from(first: string): Generator<string> {
     for (let index = this.#findChunk(first); index < this.#chunks.length; index++) {
       const chunk = this.#chunks[index] as string[];
-      for (let position = lowerBound(chunk, first); position < chunk.length; position++) yield chunk[position] as string;
+      for (let position = lowerBound(chunk, first); position < chunk.length; position++)
+        yield chunk[position] as string;
     }
   }
 

@@ -23,10 +23,10 @@ import { CHECKPOINT, Checkpoint, type CheckpointPiece, Feed, type FeedPage } fro
 import type { Participation } from './message.ts';
 import {
   type CollectedTombstone,
+  findKey,
   formatDot,
   internVersion,
   KEY_STATE,
-  findKey,
   type RegisterRecord,
   type Slot,
   STORE_METADATA,
@@ -39,9 +39,9 @@ import {
   compareTags,
   covers,
   coversVersion,
-  includes,
-  laterTag,
+  dominatesOrEquals,
   formatOrigin,
+  laterTag,
   TAG,
   type Tag,
   VERSION,
@@ -157,17 +157,17 @@ export class Store extends Archived {
   }
 
   /** The epoch in which this directory last counted in quorums, relative to the current epoch. */
-  get part(): Participation {
+  get participation(): Participation {
     if (this.#metadata.joinedIn === null) return 'never';
     if (this.joined) return 'now';
     return this.#metadata.joinedIn === this.#epoch - 1 ? 'before' : 'earlier';
   }
 
-  binding(member: number): number {
+  boundDirectory(member: number): number {
     return this.#metadata.bindings.get(member) ?? 0;
   }
 
-  isGone(directory: number): boolean {
+  isRetired(directory: number): boolean {
     return this.#metadata.gone.has(directory);
   }
 
@@ -195,7 +195,7 @@ export class Store extends Archived {
   }
 
   /** Returns the newest version or the siblings of each key. */
-  current(): Version[] {
+  currentVersions(): Version[] {
     return [...this.#slots.values()].flatMap(({ newest, weak, siblings }) => {
       const latest = this.#laterVersion(weak, newest);
       return latest === null ? siblings : [latest, ...siblings];
@@ -216,7 +216,7 @@ export class Store extends Archived {
   }
 
   /** Returns a key whose versions contradict its bucket's sibling setting, or null if there is none. */
-  mismatch(keepsSiblings: (key: string) => boolean): string | null {
+  findBucketMismatch(keepsSiblings: (key: string) => boolean): string | null {
     for (const [key, { newest, weak, siblings }] of this.#slots) {
       if (keepsSiblings(key) ? newest !== null || weak !== null : siblings.length > 0) return key;
     }
@@ -394,7 +394,7 @@ export class Store extends Archived {
   #install(version: Version): void {
     if (version.dot === null || this.knows(version)) return;
     const slot = this.#getOrCreateSlot(version.key);
-    this.#checkpoint?.keep(slot.at, slot);
+    this.#checkpoint?.savePreimage(slot.at, slot);
     if (version.siblings !== null) slot.siblings = withVersion(slot.siblings, version);
     else if (this.#compare(version.tag, slot.newest?.tag ?? null) > 0) slot.newest = version;
     else this.#supersededCount++;
@@ -422,7 +422,10 @@ export class Store extends Archived {
   #isDeliverable({ dot, dependencies }: Version): boolean {
     if (dot === null) return false;
     if (covers(this.#metadata.vector, dot)) return true;
-    if (dot.sequence !== this.#metadata.vector.get(dot.origin) + 1 || !includes(this.#metadata.vector, dependencies))
+    if (
+      dot.sequence !== this.#metadata.vector.get(dot.origin) + 1 ||
+      !dominatesOrEquals(this.#metadata.vector, dependencies)
+    )
       return false;
     this.#metadata.vector = this.#metadata.vector.tick(dot.origin);
     return true;
@@ -432,7 +435,7 @@ export class Store extends Archived {
     const slot = this.#getOrCreateSlot(version.key);
     const isOlder = version.siblings === null && this.#compare(version.tag, slot.visible?.tag ?? null) <= 0;
     if (isOlder) return;
-    this.#checkpoint?.keep(slot.at, slot);
+    this.#checkpoint?.savePreimage(slot.at, slot);
     const interned = internVersion([slot.newest, ...slot.siblings], version);
     if (interned.siblings === null) slot.visible = interned;
     else slot.visibleSiblings = withVersion(slot.visibleSiblings, interned);
@@ -440,7 +443,7 @@ export class Store extends Archived {
   }
 
   #bind(member: number, directory: number): void {
-    const previousDirectory = this.binding(member);
+    const previousDirectory = this.boundDirectory(member);
     if (previousDirectory !== 0 && previousDirectory !== directory) this.#metadata.gone.add(previousDirectory);
     this.#metadata.bindings.set(member, directory);
   }
@@ -448,7 +451,7 @@ export class Store extends Archived {
   #collect({ key, tag }: CollectedTombstone): void {
     const slot = this.#slots.get(key);
     if (this.#compare(slot?.newest?.tag ?? null, tag) === 0 && slot?.newest?.value === null) {
-      this.#checkpoint?.keep(slot.at, slot);
+      this.#checkpoint?.savePreimage(slot.at, slot);
       this.#remove(key);
       this.#collectedCount++;
       if (slot.weak !== null) this.#getOrCreateSlot(key).weak = slot.weak;
@@ -460,7 +463,7 @@ export class Store extends Archived {
   #collectSibling(key: string, slot: Slot, tag: Tag): void {
     const tombstone = slot.siblings.find((version) => compareTags(version.tag, tag) === 0);
     if (tombstone === undefined || !isCollectable(slot.siblings, tombstone)) return;
-    this.#checkpoint?.keep(slot.at, slot);
+    this.#checkpoint?.savePreimage(slot.at, slot);
     slot.siblings = slot.siblings.filter((version) => version !== tombstone);
     slot.visibleSiblings = slot.visibleSiblings.filter((version) => version !== tombstone);
     this.#collectedCount++;

@@ -94,7 +94,7 @@ export function coversVersion(vector: VectorClock, { dot }: Version): boolean {
 }
 
 /** Whether `vector` dominates or equals `other`. */
-export function includes(vector: VectorClock, other: VectorClock): boolean {
+export function dominatesOrEquals(vector: VectorClock, other: VectorClock): boolean {
   const order = vector.compare(other);
   return order === 'after' || order === 'equal';
 }

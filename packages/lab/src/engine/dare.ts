@@ -55,12 +55,12 @@ interface Writer {
 interface State {
   writers: Writer[];
   /** How many events of the history the clients have processed. */
-  heard: number;
-  highest: number;
+  processedEvents: number;
+  highestValue: number;
   /** The client that wrote last, and when. */
   last: { readonly writer: number; readonly atUs: number };
   /** The clients do not write until this time. */
-  startledUs: number;
+  pausedUntilUs: number;
   isAwake: boolean;
 }
 
@@ -69,10 +69,10 @@ export class Writers implements Actor<unknown> {
   readonly #owner: number;
   #state: State = {
     writers: WRITERS.map(() => ({ member: 0, sinceUs: null, askedUs: 0, read: null })),
-    heard: 0,
-    highest: 0,
+    processedEvents: 0,
+    highestValue: 0,
     last: { writer: 1, atUs: 0 },
-    startledUs: 0,
+    pausedUntilUs: 0,
     isAwake: false,
   };
 
@@ -116,21 +116,22 @@ export class Writers implements Actor<unknown> {
   #processHistory(): void {
     const state = this.#state;
     const history = this.#run.clients?.history ?? [];
-    for (const { process, type, f, value, time } of history.slice(state.heard)) {
+    for (const { process, type, f, value, time } of history.slice(state.processedEvents)) {
       const writer = state.writers[process % CLIENTS];
       if (writer === undefined || type === 'invoke') continue;
       writer.member = 0;
       writer.read = type === 'ok' && f === 'read' ? Number(value) : null;
-      const wentBackwards = writer.read !== null && writer.read < state.highest && writer.askedUs > state.last.atUs;
-      if (wentBackwards) state.startledUs = time + PAUSE_AFTER_LOSS_US;
+      const wentBackwards =
+        writer.read !== null && writer.read < state.highestValue && writer.askedUs > state.last.atUs;
+      if (wentBackwards) state.pausedUntilUs = time + PAUSE_AFTER_LOSS_US;
       // A client that lost a compare-and-set is not stuck, so the other one waits for its retry.
       if (type === 'ok' || (type === 'fail' && f === 'cas')) writer.sinceUs = time;
       if (type !== 'ok' || !Array.isArray(value)) continue;
       writer.sinceUs = null;
-      state.highest = Math.max(state.highest, Number(value[1]));
+      state.highestValue = Math.max(state.highestValue, Number(value[1]));
       state.last = { writer: process % CLIENTS, atUs: time };
     }
-    state.heard = history.length;
+    state.processedEvents = history.length;
   }
 
   #isTurnOf(i: number): boolean {
@@ -152,13 +153,13 @@ export class Writers implements Actor<unknown> {
     const { read } = writer;
     // A client reads again after abandoning a write, or if the other client has written since its read began.
     const shouldWrite = read !== null && writer.member === 0 && writer.askedUs > this.#state.last.atUs;
-    if (shouldWrite && this.#run.simulation.nowUs < this.#state.startledUs) return;
+    if (shouldWrite && this.#run.simulation.nowUs < this.#state.pausedUntilUs) return;
     const intent = shouldWrite
-      ? { f: 'cas', value: [read, Math.max(read, this.#state.highest) + 1] }
+      ? { f: 'cas', value: [read, Math.max(read, this.#state.highestValue) + 1] }
       : { f: 'read', value: null };
     this.#run.clients?.perform({ client, member, timeoutUs: TIMEOUT_US, key: 'x', ...intent });
     // Skips the end of the abandoned operation, which must not be mistaken for the response to the new one.
-    this.#state.heard = this.#run.clients?.history.length ?? 0;
+    this.#state.processedEvents = this.#run.clients?.history.length ?? 0;
     writer.member = member;
     writer.askedUs = this.#run.simulation.nowUs;
   }

@@ -6,7 +6,9 @@ test('member numbers are replaced by the letters shown in the picture', () => {
   expect(replaceIdsWithNames('Member 2 sends vote {term: 2} to members 1, 3 and 4.')).toBe(
     'B sends vote {term: 2} to A, C and D.',
   );
-  expect(replaceIdsWithNames("Member 1's disk has stored 5 remembered values")).toBe("A's disk has stored 5 remembered values");
+  expect(replaceIdsWithNames("Member 1's disk has stored 5 remembered values")).toBe(
+    "A's disk has stored 5 remembered values",
+  );
 });
 
 test('a paused run explains what its members have just done', async () => {

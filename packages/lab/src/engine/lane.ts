@@ -98,7 +98,7 @@ export class Lane {
   }
 
   /** Returns what `explain` needs to rerun the last events before this time, without disturbing the recording. */
-  before(atUs: number): {
+  prepareExplain(atUs: number): {
     readonly timeline: Timeline<ProtocolTypes>;
     readonly changed: number[];
     readonly event: number;

@@ -28,8 +28,8 @@ export const engine: Engine = {
       paxos: ({ tap }) => generalPaxos(createPaxosOptions(tap)) as unknown as AnyScenario,
       'paxos-storm': ({ tap }) => paxosStorm(createPaxosOptions(tap)) as unknown as AnyScenario,
     }),
-  quorumRuleOf: () => ({ by: 'promise' }),
-  wordingOf: (frame, sender) => labelMessage(decodeFrame(paxosCodec, frame).message, sender),
+  getQuorumRule: () => ({ by: 'promise' }),
+  labelMessage: (frame, sender) => labelMessage(decodeFrame(paxosCodec, frame).message, sender),
 };
 
 function labelMessage(message: PaxosMessage, sender: MemberState): MessageLabel {

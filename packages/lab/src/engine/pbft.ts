@@ -29,7 +29,7 @@ export const engine: Engine = {
     }).workload(direct(workload.name, workload.model, (choice) => workload.begin(choice))).spec as unknown as AnySpec;
   },
   campaigns: () => Promise.resolve({ pbft: () => longPbft() as unknown as AnyScenario }),
-  wordingOf: (_, sender, kind, content, receiver) => {
+  labelMessage: (_, sender, kind, content, receiver) => {
     // Byzantine members also send undecodable messages.
     if (content === null) return { word: '', tone: 'quiet' };
     if (kind === 'proposal') return { word: formatBatch(entriesOf(content)), tone: 'entry' };
@@ -38,9 +38,9 @@ export const engine: Engine = {
     if (kind === 'prepare' && receiver.role !== 'leader') return { word: formatPrepare(sender, content), tone: 'ask' };
     return LABELS[kind] ?? { word: '', tone: 'quiet' };
   },
-  entriesOf,
-  quorumRuleOf: (members) => ({ by: 'vote', quorum: quorumSize(members) }),
-  stateOf: ({ view, executed, primary }) => ({
+  extractEntries: entriesOf,
+  getQuorumRule: (members) => ({ by: 'vote', quorum: quorumSize(members) }),
+  toMemberState: ({ view, executed, primary }) => ({
     term: Number(view),
     commitIndex: Number(executed),
     leader: Number(primary),

@@ -13,7 +13,7 @@ export function createPlainEngine(scenario: AnyScenario): Engine {
     cluster: (members) => withoutFaults(scenario, members),
     hasOwnClients: true,
     campaigns: () => Promise.resolve({ [scenario.name]: () => scenario }),
-    wordingOf: (_, __, kind) => ({ word: kind, tone: 'entry' }),
+    labelMessage: (_, __, kind) => ({ word: kind, tone: 'entry' }),
     showsState: true,
   };
 }

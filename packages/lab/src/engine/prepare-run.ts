@@ -71,7 +71,7 @@ export async function prepareRun(setup: Setup, engine: Engine, tap: Tap): Promis
   const trace = parseTrace(await decodeTrace(course.slice('trace-'.length)));
   const protocolCampaign = campaigns[trace.scenario];
   const zoo = protocolCampaign === undefined ? await import('../views/zoo/bug-scenario.ts') : null;
-  const zooCampaign = await zoo?.campaignOfTrace(trace.scenario, setup.keepsRule === true);
+  const zooCampaign = await zoo?.findTraceCampaign(trace.scenario, setup.keepsRule === true);
   const campaign = protocolCampaign ?? zooCampaign?.campaign;
   if (campaign === undefined) throw new Error(`The page does not have the scenario "${trace.scenario}" of this trace.`);
   const spec = withWatcher(campaign(instrumentation).spec, tap);

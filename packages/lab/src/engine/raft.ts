@@ -47,7 +47,8 @@ export const ONLY_ELECTION_SAFETY: ReadonlySet<string> = new Set(['Election Safe
 export const engine: Engine = {
   cluster: (members, instrumentation) => createCluster(members, instrumentation) as unknown as AnySpec,
   campaigns: async () => (await import('./raft-campaigns.ts')).campaigns,
-  wordingOf: (frame, sender, _, __, receiver) => labelMessage(decodeFrame(raftCodec, frame).message, sender, receiver),
+  labelMessage: (frame, sender, _, __, receiver) =>
+    labelMessage(decodeFrame(raftCodec, frame).message, sender, receiver),
 };
 
 /** Whether one of the user's reads is pending at this member. */

@@ -27,7 +27,7 @@ export interface MessageLabel {
 /** Protocol-specific interpretation of messages and member states. */
 export interface ProtocolAdapter {
   /** Labels a frame, given the states of its sender and receiver. `content` is its decoded form. */
-  readonly wordingOf: (
+  readonly labelMessage: (
     frame: Uint8Array,
     sender: MemberState,
     kind: string,
@@ -35,13 +35,13 @@ export interface ProtocolAdapter {
     receiver: MemberState,
   ) => MessageLabel;
   /** Returns the entries in a message. Needed for protocols whose members do not report their logs to the recorder. */
-  readonly entriesOf?: (content: Json) => readonly LogEntry[];
+  readonly extractEntries?: (content: Json) => readonly LogEntry[];
   /** The quorum rule for a cluster of this size. Default: a majority of votes. */
-  readonly quorumRuleOf?: (members: number) => QuorumRule;
+  readonly getQuorumRule?: (members: number) => QuorumRule;
   /** Whether the picture shows the members' states as text. */
   readonly showsState?: boolean;
   /** Maps a member's status to a `MemberState`, if its fields have other names. */
-  readonly stateOf?: (status: Readonly<Record<string, unknown>>) => Partial<MemberState>;
+  readonly toMemberState?: (status: Readonly<Record<string, unknown>>) => Partial<MemberState>;
 }
 
 export type AnyRun = Run<ProtocolTypes>;
@@ -80,7 +80,7 @@ export class Recorder implements Watcher {
     this.recording = origin === undefined ? new Recording(run().simulation.size) : origin.recording.copy();
     this.#states = this.#statesAt(this.recording.endUs);
     if (origin === undefined) {
-      const decides = adapter.quorumRuleOf?.(this.recording.size);
+      const decides = adapter.getQuorumRule?.(this.recording.size);
       if (decides !== undefined) for (const id of run().simulation.ids) this.#updateState(id, { decides });
       for (const id of run().simulation.ids) this.#recordMember(id);
     } else {
@@ -189,16 +189,16 @@ export class Recorder implements Watcher {
     const id = this.recording.flights.length + this.#part.flights.length;
     const { kind, content } = this.#decode(frame);
     const [sender = NEW_MEMBER, receiver = NEW_MEMBER] = [this.#states[from], this.#states[to]];
-    const label = this.#adapter.wordingOf(frame, sender, kind, content, receiver);
+    const label = this.#adapter.labelMessage(frame, sender, kind, content, receiver);
     const facts = toFacts(content);
     this.#part.flights.push({ id, from, to, sentUs, arrivesUs, lost, redirectedAt: null, kind, facts, ...label });
-    for (const entry of this.#adapter.entriesOf?.(content) ?? []) this.onEntry(from, entry);
+    for (const entry of this.#adapter.extractEntries?.(content) ?? []) this.onEntry(from, entry);
   }
 
   onReceived(member: number, frame: Uint8Array): void {
-    const { entriesOf } = this.#adapter;
-    if (entriesOf === undefined || !this.#isNewStep) return;
-    for (const entry of entriesOf(this.#decode(frame).content)) this.onEntry(member, entry);
+    const { extractEntries } = this.#adapter;
+    if (extractEntries === undefined || !this.#isNewStep) return;
+    for (const entry of extractEntries(this.#decode(frame).content)) this.onEntry(member, entry);
   }
 
   #decode(frame: Uint8Array): { readonly kind: string; readonly content: Json } {
@@ -212,14 +212,14 @@ export class Recorder implements Watcher {
     }
   }
 
-  onWakeIn(member: number, us: number): void {
+  onTimerSet(member: number, us: number): void {
     if (!this.#isNewStep) return;
     const { role } = this.#states[member] ?? NEW_MEMBER;
     const untilUs = role === 'leader' ? Number.POSITIVE_INFINITY : this.#nowUs + us;
     this.#part.timers.push([member, { atUs: this.#nowUs, untilUs }]);
   }
 
-  onTurn(member: number): void {
+  onBatchProcessed(member: number): void {
     if (this.#isNewStep) this.#recordMember(member);
   }
 
@@ -291,7 +291,7 @@ export class Recorder implements Watcher {
     const { alive: up, paused } = simulated;
     const status = simulated.status() as Status | null;
     if (status === null) return this.#updateState(member, { up, paused, role: 'follower', leader: 0, votes: [] });
-    const state = this.#adapter.stateOf?.({ ...status }) ?? status;
+    const state = this.#adapter.toMemberState?.({ ...status }) ?? status;
     const { role = status.leads === true ? 'leader' : 'follower', term = 0, leader = 0, commitIndex = 0 } = state;
     const { log = before.log, state: lines } = state;
     const isCandidate = role === 'candidate' || role === 'precandidate';
@@ -331,7 +331,8 @@ export class Recorder implements Watcher {
     const known = this.#memberships.get(configuration);
     if (known !== undefined) return known;
     const { members, joint } = configuration;
-    const selectIds = (predicate: (member: (typeof members)[number]) => boolean) => members.filter(predicate).map(({ id }) => id);
+    const selectIds = (predicate: (member: (typeof members)[number]) => boolean) =>
+      members.filter(predicate).map(({ id }) => id);
     const voters = [selectIds(({ votes }) => votes), ...(joint ? [selectIds(({ voted }) => voted)] : [])];
     const learners = selectIds(({ votes, voted }) => !votes && !voted);
     const areAllVoters = !joint && voters[0]?.length === this.recording.size;

@@ -4,7 +4,7 @@
  */
 import { Timeline } from '@polder/core/simulation';
 import type { TimedChange } from '../run/changes.ts';
-import { type Lane as LaneNumber, changesSinceFork, type Plan, type ToEngine, type ToPage } from '../run/messages.ts';
+import { changesSinceFork, type Lane as LaneNumber, type Plan, type ToEngine, type ToPage } from '../run/messages.ts';
 import { Lane, type RecorderSlot } from './lane.ts';
 import { loadEngine, prepareRun } from './prepare-run.ts';
 
@@ -115,7 +115,7 @@ export class Session {
     const { explain } = await import('./explain.ts');
     const [lane] = this.#lanes;
     if (lane === undefined) return;
-    const { timeline, changed, event } = lane.before(atUs);
+    const { timeline, changed, event } = lane.prepareExplain(atUs);
     this.#post({ type: 'explained', atUs, sentences: explain(timeline, changed, event) });
   }
 

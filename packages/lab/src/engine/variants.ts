@@ -2,8 +2,8 @@
 import { noSabotage, type RaftSimulationOptions } from '@polder/core/simulation';
 import type { Variant } from '../run/setup.ts';
 import type { AnySpec, Engine, Instrumentation } from './engine.ts';
-import { splitAppendsByTerm } from './one-term-each.ts';
 import { createCluster, ONLY_ELECTION_SAFETY } from './raft.ts';
+import { splitAppendsByTerm } from './split-appends.ts';
 
 export const CLUSTERS: { readonly [variant in Exclude<Variant, 'dare'>]: Engine['cluster'] } = {
   'full-messages': (members, instrumentation) =>

@@ -7,9 +7,9 @@ export interface Watcher {
   /** Called before a member handles a frame. */
   onReceived(member: number, frame: Uint8Array): void;
   /** Called when a member sets its single timer, with the delay in microseconds. */
-  onWakeIn(member: number, us: number): void;
+  onTimerSet(member: number, us: number): void;
   /** Called when a member has processed a batch of input. */
-  onTurn(member: number): void;
+  onBatchProcessed(member: number): void;
 }
 
 /** Returns the same spec, with members that report to the currently attached watcher. */
@@ -44,7 +44,7 @@ function instrumentProtocol<Types extends ProtocolTypes>(
         };
         const wakeAt = (atUs: number): void => {
           clock.wakeAt(atUs);
-          watcher()?.onWakeIn(member, atUs - clock.monotonicUs());
+          watcher()?.onTimerSet(member, atUs - clock.monotonicUs());
         };
         const { disk, random } = world;
         const observedWorld = { disk, random, network: { send }, clock: { ...clock, wakeAt } };
@@ -57,7 +57,7 @@ function instrumentProtocol<Types extends ProtocolTypes>(
         const turn = process.turn.bind(process);
         process.turn = () => {
           turn();
-          watcher()?.onTurn(member);
+          watcher()?.onBatchProcessed(member);
         };
         return process;
       };

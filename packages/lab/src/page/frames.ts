@@ -26,5 +26,5 @@ function stepForward(run: RunStore): void {
   const { recording } = run;
   if (recording === null || !run.isPlaying.peek()) return;
   // Messages that were sent together arrive close together, and count as one step.
-  run.advance(findNextStepUs(recording, run.atUs.peek() + recording.typicalUs / 3, 1, false), STEP_MS / 1_000);
+  run.advance(findNextStepUs(recording, run.atUs.peek() + recording.typicalLatencyUs / 3, 1, false), STEP_MS / 1_000);
 }

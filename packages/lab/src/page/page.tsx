@@ -3,7 +3,7 @@ import { batch, useSignal, useSignalEffect } from '@preact/signals';
 import type { JSX } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { parseAddress } from '../run/address.ts';
-import { enterView } from '../run/entering.ts';
+import { enterView } from '../run/enter-view.ts';
 import { rememberScenario } from '../run/own-scenario.ts';
 import { setupTitle } from '../run/setup.ts';
 import type { RunStore } from '../run/store.ts';
@@ -88,7 +88,7 @@ function openAddress(run: RunStore, view: { value: string }): void {
     if (atUs !== null) run.open(plan, atUs, engine);
     else if (code !== undefined) run.begin(plan.setup);
     else if (viewState === '') enterView(run, view.value, plan.setup);
-    run.pick.value = pick;
+    run.selection.value = pick;
     run.viewState.value = viewState;
     lastWrittenHash = null;
   } catch (error) {
@@ -154,7 +154,9 @@ const OWN_SCENARIO_NOTICE =
 function Header({ run, view }: HeaderProps): JSX.Element {
   const SetupDialog = useSignal<SetupDialogView | null>(null);
   const isCopied = useSignal(false);
-  const [saveDialog, setSaveDialog] = useState<{ readonly Dialog: SaveDialogView; readonly reason: string } | null>(null);
+  const [saveDialog, setSaveDialog] = useState<{ readonly Dialog: SaveDialogView; readonly reason: string } | null>(
+    null,
+  );
   const { members, seed, course, bug } = run.setup.value;
   const runLabel = course.startsWith('trace-') ? 'trace' : course === 'hunt' ? `hunted seed ${seed}` : `seed ${seed}`;
   const save = async (reason: string): Promise<void> => {
@@ -216,7 +218,9 @@ function Header({ run, view }: HeaderProps): JSX.Element {
 function Views({ view }: Pick<HeaderProps, 'view'>): JSX.Element {
   // The URL contains the server's secret if and only if the server is connected to a real cluster.
   const hasRealCluster = new URLSearchParams(location.search).has('secret');
-  const listedViews = VIEWS.filter(({ id, isReady, isReal }) => id === view.id || (isReady && (hasRealCluster || !isReal)));
+  const listedViews = VIEWS.filter(
+    ({ id, isReady, isReal }) => id === view.id || (isReady && (hasRealCluster || !isReal)),
+  );
   const menu = useRef<HTMLDivElement>(null);
   const publicUrl = publicAddress();
   return (

@@ -6,7 +6,7 @@ import { ownScenario } from '../run/own-scenario.ts';
 import { PROTOCOLS, type ProtocolId, type Setup } from '../run/setup.ts';
 import type { RunStore } from '../run/store.ts';
 import { traceToSetup } from '../run/trace-link.ts';
-import { HEAD_BYTES, rejectForeignFile } from '../views/runs/file-kind.ts';
+import { HEAD_BYTES, rejectUnsupportedFile } from '../views/runs/file-kind.ts';
 
 export interface SetupDialogProps {
   readonly run: RunStore;
@@ -19,7 +19,8 @@ export function SetupDialog({ run, onClose }: SetupDialogProps): JSX.Element {
   const submit = (event: Event): void => {
     event.preventDefault();
     const { elements } = event.currentTarget as HTMLFormElement;
-    const fieldValue = (name: string): string => (elements.namedItem(name) as HTMLInputElement | HTMLSelectElement).value;
+    const fieldValue = (name: string): string =>
+      (elements.namedItem(name) as HTMLInputElement | HTMLSelectElement).value;
     const protocol = fieldValue('protocol') as ProtocolId;
     const customScenario = protocol === 'own' ? ownScenario.peek() : null;
     run.begin({
@@ -35,7 +36,7 @@ export function SetupDialog({ run, onClose }: SetupDialogProps): JSX.Element {
     const [file] = files ?? [];
     if (file === undefined) return;
     try {
-      rejectForeignFile(file.name, file.size, new Uint8Array(await file.slice(0, HEAD_BYTES).arrayBuffer()));
+      rejectUnsupportedFile(file.name, file.size, new Uint8Array(await file.slice(0, HEAD_BYTES).arrayBuffer()));
       run.begin(await traceToSetup(await file.text(), ownScenario.peek()));
     } catch (error) {
       run.notice.value = error instanceof Error ? error.message : String(error);
@@ -69,7 +70,8 @@ function Fields({ setup }: { readonly setup: Setup }): JSX.Element {
   const { members, seed, course } = setup;
   const protocol = useSignal<ProtocolId>(setup.protocol);
   const customScenario = ownScenario.value;
-  const clusterSizes: readonly number[] = protocol.value === 'own' ? [customScenario?.members ?? 0] : PROTOCOLS[protocol.value].members;
+  const clusterSizes: readonly number[] =
+    protocol.value === 'own' ? [customScenario?.members ?? 0] : PROTOCOLS[protocol.value].members;
   return (
     <>
       <label>

@@ -1,6 +1,6 @@
 /** The colour theme. It follows the system until the user chooses one. */
 import { signal } from '@preact/signals';
-import { readStored, writeStored } from '../run/stored.ts';
+import { readStored, writeStored } from '../run/local-storage.ts';
 
 const STORAGE_KEY = 'polder-theme';
 

@@ -14,7 +14,7 @@ import { Transport } from '../strip/transport.tsx';
 import type { Files } from '../views/runs/files.ts';
 import { Controls, Diagram, FindingView, Overview, SelectedEvent } from '../views/runs/viewer.tsx';
 import type { ReportContent } from './content.ts';
-import { findLastMark, loadReport, type ReportState, getMarkTime } from './saved-run.ts';
+import { findLastMark, getMarkTime, loadReport, type ReportState } from './saved-run.ts';
 
 export function Report({ content }: { readonly content: ReportContent }): JSX.Element {
   const [{ files, run, story }] = useState<ReportState>(() => loadReport(content));
@@ -129,7 +129,7 @@ function Time({ files, run }: { readonly files: Files; readonly run: RunStore })
     const atUs = run.atUs.value;
     if (getMarkTime(files, files.chosen.peek()) === atUs) return;
     playbackMark.current = findLastMark(files, atUs);
-    files.choose(playbackMark.current);
+    files.select(playbackMark.current);
   });
   return (
     <div class="time">

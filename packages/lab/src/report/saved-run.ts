@@ -8,7 +8,7 @@ import { LAST_MOMENTS, type ReplayedRun, renumberSteps, toOpenedFile } from '../
 import { narrateSteps } from '../views/runs/trace-chart.ts';
 import type { ReportContent } from './content.ts';
 import { createRecordedEngine } from './recorded-engine.ts';
-import { stepsToRecording } from './recording-of-steps.ts';
+import { stepsToRecording } from './steps-to-recording.ts';
 
 export interface ReportState {
   readonly files: Files;
@@ -37,7 +37,10 @@ export function loadReport({ shown }: ReportContent): ReportState {
   return {
     files,
     run,
-    story: narrateSteps(causalSlice(replayedRun.steps), MOMENTS_MAX[replayedRun.violation === null ? 'kept' : 'broken']),
+    story: narrateSteps(
+      causalSlice(replayedRun.steps),
+      MOMENTS_MAX[replayedRun.violation === null ? 'kept' : 'broken'],
+    ),
   };
 }
 

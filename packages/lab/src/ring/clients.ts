@@ -58,7 +58,8 @@ function clientShape({ name, mood, says, member }: SceneClient, side: number, la
  */
 function linePath(from: Point, half: number, to: Point, { isNarrow, centre, halo }: Layout): string {
   const isAbove = to.y < from.y && Math.abs(to.x - from.x) >= Math.abs(centre.x - from.x) - 1;
-  const controlPoint = isAbove && !isNarrow ? { x: centre.x + (from.x - centre.x) * 0.2, y: from.y } : lerp(from, to, 0.5);
+  const controlPoint =
+    isAbove && !isNarrow ? { x: centre.x + (from.x - centre.x) * 0.2, y: from.y } : lerp(from, to, 0.5);
   const start = lerp(from, controlPoint, (half + 10) / distance(from, controlPoint));
   const end = lerp(to, controlPoint, (halo + 7) / distance(to, controlPoint));
   return `M${start.x} ${start.y}Q${controlPoint.x} ${controlPoint.y} ${end.x} ${end.y}`;

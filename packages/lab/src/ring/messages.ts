@@ -64,10 +64,10 @@ export function drawArcs(
   context.strokeStyle = palette['ink-3'];
   context.lineWidth = isNarrow ? 2.25 : 3;
   context.lineCap = 'round';
-  for (const { id, x, y, share } of arcs) {
+  for (const { id, x, y, remainingFraction } of arcs) {
     context.globalAlpha = hoveredId === 0 || hoveredId === id ? 1 : DIM_OPACITY;
     context.beginPath();
-    context.arc(x, y, radius, -Math.PI / 2, (Math.min(0.9999, share) * 2 - 0.5) * Math.PI);
+    context.arc(x, y, radius, -Math.PI / 2, (Math.min(0.9999, remainingFraction) * 2 - 0.5) * Math.PI);
     context.stroke();
   }
   context.restore();

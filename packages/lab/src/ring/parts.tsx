@@ -41,10 +41,10 @@ export function Replica({ replica, layout, onPress }: ReplicaProps): JSX.Element
         <circle class="reach" cx={x} cy={y} r={halo + 4} />
         {(look === 'leader' || look === 'alone') && <circle class="halo" cx={x} cy={y} r={halo} />}
         {look === 'follower' && <circle class="track" cx={x} cy={y} r={halo} />}
-        {votes?.map(({ path, rim, isGot }, i) => (
+        {votes?.map(({ path, rim, isGranted }, i) => (
           <g key={i}>
-            {isGot && <path class="vote rim" stroke-width={isNarrow ? 6 : 8} d={rim} />}
-            <path class={isGot ? 'vote got' : 'vote'} stroke-width={isNarrow ? 3.5 : 5} d={path} />
+            {isGranted && <path class="vote rim" stroke-width={isNarrow ? 6 : 8} d={rim} />}
+            <path class={isGranted ? 'vote got' : 'vote'} stroke-width={isNarrow ? 3.5 : 5} d={path} />
           </g>
         ))}
         <circle class="disc" cx={x} cy={y} r={disc} />

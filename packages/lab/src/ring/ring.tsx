@@ -10,7 +10,7 @@ import { useSize } from '../page/size.ts';
 import { themeChanges } from '../page/theme.ts';
 import type { Link } from '../run/recording.ts';
 import type { Scene } from '../run/scene.ts';
-import { createElementCache } from './kept-elements.ts';
+import { createElementCache } from './element-cache.ts';
 import { computeLayout, type Point } from './layout.ts';
 import { drawArcs, drawMessages, type Palette, readPalette } from './messages.ts';
 import { hoveredMember } from './names.tsx';
@@ -31,32 +31,38 @@ export interface RingActions {
 export interface RingProps extends RingActions {
   readonly scene: Scene | null;
   /** The ID of the selected message, or empty. */
-  readonly picked?: string;
+  readonly selectedMessageId?: string;
   /** Whether the picture is paused, in which case each message can be focused with the keyboard. */
   readonly isStill?: boolean;
   /**
    * Whether to label each side of a partition with its quorum status. Lessons turn this off, so that users must work it
    * out.
    */
-  readonly labelsSides?: boolean;
+  readonly showsSideLabels?: boolean;
 }
 
-export function Ring({ scene, picked = '', isStill = false, labelsSides = false, ...actions }: RingProps): JSX.Element {
+export function Ring({
+  scene,
+  selectedMessageId = '',
+  isStill = false,
+  showsSideLabels = false,
+  ...actions
+}: RingProps): JSX.Element {
   const { box, size } = useSize();
   const members = scene?.members.length ?? 0;
   const hasClients = scene?.clients !== undefined;
   const layout = useMemo(() => computeLayout(members, size.value, hasClients), [members, size.value, hasClients]);
   const shapes = scene !== null && members > 0 && size.value.width > 0 ? ringShapes(scene, layout) : null;
-  const river = labelsSides ? (shapes?.river ?? null) : null;
+  const river = showsSideLabels ? (shapes?.river ?? null) : null;
   const sides = scene === null || river === null ? [] : sideLabelShapes(scene, layout, river);
   return (
     <div class="ring" ref={box}>
       {shapes !== null && (
         <>
           <Drawing shapes={shapes} sides={sides} actions={actions} />
-          <Messages shapes={shapes} picked={picked} />
+          <Messages shapes={shapes} picked={selectedMessageId} />
           {isStill && actions.onMessage !== undefined && (
-            <FocusTargets messages={shapes.messages} picked={picked} onMessage={actions.onMessage} />
+            <FocusTargets messages={shapes.messages} picked={selectedMessageId} onMessage={actions.onMessage} />
           )}
         </>
       )}

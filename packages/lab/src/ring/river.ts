@@ -6,7 +6,7 @@ import { distance, type Layout, type Point } from './layout.ts';
 export interface River {
   /** The centre line of the river, as an SVG path and as closely spaced points. */
   readonly path: string;
-  readonly course: readonly Point[];
+  readonly centreLine: readonly Point[];
   readonly width: number;
   readonly ripples: readonly Point[];
   /** The replicas on either side. */
@@ -78,9 +78,9 @@ function newRiver(layout: Layout, cuts: readonly Link[]): River | null {
     onRing(layout, exitAngle, outerScale),
     onRing(layout, exitAngle, outerScale + 1.8),
   ];
-  const course = smooth(anchors);
+  const centreLine = smooth(anchors);
   const width = layout.isNarrow ? 22 : 50;
-  return { path: toSvgPath(course), course, width, ripples: placeRipples(course, width), sides: [a, b] };
+  return { path: toSvgPath(centreLine), centreLine, width, ripples: placeRipples(centreLine, width), sides: [a, b] };
 }
 
 /**
@@ -146,11 +146,11 @@ function placeRipples(course: readonly Point[], width: number): Point[] {
 }
 
 /** Returns the fraction of the way from `a` to `b` at which a message reaches the river's bank. */
-export function fractionToBank({ course, width }: River, a: Point, b: Point): number {
+export function fractionToBank({ centreLine, width }: River, a: Point, b: Point): number {
   const steps = 24;
   for (let i = 1; i < steps; i++) {
     const interpolate = { x: a.x + ((b.x - a.x) * i) / steps, y: a.y + ((b.y - a.y) * i) / steps };
-    if (course.some((point) => distance(point, interpolate) < width * 0.72)) return i / steps;
+    if (centreLine.some((point) => distance(point, interpolate) < width * 0.72)) return i / steps;
   }
   return 0.5;
 }

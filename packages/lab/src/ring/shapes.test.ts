@@ -68,7 +68,7 @@ describe('the ring', () => {
     const { replicas } = ringShapes(scene({ members }), computeLayout(5, WIDE));
     expect(replicas.map(({ look }) => look)).toEqual(['leader', 'alone', 'candidate', 'stopped', 'follower']);
     expect(replicas[3]).toMatchObject({ label: 'Replica D, stopped, term 1.', hint: 'Press Enter to start it.' });
-    expect(replicas[2]?.votes?.map(({ isGot }) => isGot)).toEqual([false, false, true, true, false]);
+    expect(replicas[2]?.votes?.map(({ isGranted }) => isGranted)).toEqual([false, false, true, true, false]);
   });
 
   test('draws only the links of leaders and candidates, and cut links', () => {
@@ -137,7 +137,7 @@ describe('messages', () => {
     const [message] = messages;
     if (message === undefined || river === null) expect.fail('there is no message or no river');
     const toBank =
-      Math.min(...river.course.map(({ x, y }) => Math.hypot(x - message.x, y - message.y))) - river.width / 2;
+      Math.min(...river.centreLine.map(({ x, y }) => Math.hypot(x - message.x, y - message.y))) - river.width / 2;
     expect(Math.abs(toBank)).toBeLessThan(25);
   });
 });
@@ -153,7 +153,7 @@ describe('the river that depicts a partition', () => {
         expect(sides).toContainEqual([...group].sort((a, b) => a - b));
         const { positions: places, disc } = computeLayout(5, WIDE);
         const nearest = Math.min(
-          ...places.flatMap(({ x, y }) => (river?.course ?? []).map((at) => Math.hypot(at.x - x, at.y - y))),
+          ...places.flatMap(({ x, y }) => (river?.centreLine ?? []).map((at) => Math.hypot(at.x - x, at.y - y))),
         );
         expect(nearest).toBeGreaterThan(disc + (river?.width ?? 0) / 2);
       }

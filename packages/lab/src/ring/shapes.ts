@@ -51,7 +51,7 @@ export interface ReadShape extends Point {
 export interface VoteShape {
   readonly path: string;
   readonly rim: string;
-  readonly isGot: boolean;
+  readonly isGranted: boolean;
 }
 
 /** The line that depicts a network link between two replicas. */
@@ -83,7 +83,7 @@ export interface MessageShape extends Point {
 /** The remaining fraction of a replica's election timeout. A separate shape, because it changes in every frame. */
 export interface ArcShape extends Point {
   readonly id: number;
-  readonly share: number;
+  readonly remainingFraction: number;
 }
 
 export interface RingShapes {
@@ -132,7 +132,7 @@ export function ringShapes(scene: Scene, layout: Layout): RingShapes {
     const { id, timeoutLeft } = member;
     const position = layout.positions[id - 1];
     if (position === undefined || timeoutLeft === null || memberLook(member) !== 'follower') return [];
-    return [{ id, x: position.x, y: position.y, share: timeoutLeft }];
+    return [{ id, x: position.x, y: position.y, remainingFraction: timeoutLeft }];
   });
   const clients = clientShapes(scene.clients ?? [], layout);
   return { layout, river, chords, replicas, clients, arcs, messages, label: ringLabel(scene) };
@@ -145,7 +145,9 @@ export function placeDescription(
   river: River | null,
 ): ReplicaPosition {
   const sideOfFirst = position.id === 1 ? river?.sides.find((side) => side.includes(1)) : undefined;
-  return sideOfFirst?.includes(2) === false && sideOfFirst.includes(positions.length) ? { ...position, side: 'left' } : position;
+  return sideOfFirst?.includes(2) === false && sideOfFirst.includes(positions.length)
+    ? { ...position, side: 'left' }
+    : position;
 }
 
 /** Whether a later message on the same link was lost too. Only the last lost message is shown. */
@@ -174,7 +176,8 @@ function replicaShape(member: SceneMember, position: ReplicaPosition, scene: Sce
   const { halo } = layout;
   const { side, x, y } = position;
   const isCandidate = role === 'candidate' || role === 'precandidate';
-  const clampedX = scene.showsTerms === true ? Math.max(ROLE_HALF_WIDTH, Math.min(layout.width - ROLE_HALF_WIDTH, x)) : x;
+  const clampedX =
+    scene.showsTerms === true ? Math.max(ROLE_HALF_WIDTH, Math.min(layout.width - ROLE_HALF_WIDTH, x)) : x;
   const textX = side === 'below' ? clampedX : side === 'right' ? x + halo + 18 : x - halo - 18;
   const lift = log.length > 0 ? 8 : 0;
   const textY = side === 'below' ? y + halo + 17 : y + 5 - lift;
@@ -245,7 +248,11 @@ function cellShapes(
   const space = side === 'below' ? widthBelow : (side === 'right' ? width - corner.x : corner.x) - edge;
   const newest = log.slice(-CELLS_MAX).map(({ text, isSaved, isLost }): Omit<CellShape, keyof Point> => {
     const truncated = truncate(text, TEXT_MAX);
-    return { text: truncated, look: isLost === true ? 'lost' : isSaved ? 'saved' : 'waiting', width: cellWidth(truncated) };
+    return {
+      text: truncated,
+      look: isLost === true ? 'lost' : isSaved ? 'saved' : 'waiting',
+      width: cellWidth(truncated),
+    };
   });
   const rowWidth = (row: typeof newest): number => row.reduce((sum, { width }) => sum + width + gap, -gap);
   const rows = newest.map((_, i) => (newest.length - i < log.length ? [ELLIPSIS, ...newest.slice(i)] : newest));
@@ -270,7 +277,7 @@ function voteShape(
   { halo, isNarrow }: Layout,
   i: number,
   { members }: Scene,
-  isGot: boolean,
+  isGranted: boolean,
 ): VoteShape {
   const sector = (2 * Math.PI) / members.length;
   const gap = isNarrow ? 0.14 : 0.1;
@@ -282,7 +289,7 @@ function voteShape(
       `${(x + Math.sin(angle) * radius).toFixed(1)} ${(y - Math.cos(angle) * radius).toFixed(1)}`;
     return `M${point(from)}A${radius} ${radius} 0 0 1 ${point(to)}`;
   };
-  return { path: arc(0.025), rim: arc(0), isGot };
+  return { path: arc(0.025), rim: arc(0), isGranted };
 }
 
 /**

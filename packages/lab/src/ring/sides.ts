@@ -40,11 +40,12 @@ const GRID_STEP = 8;
 function findLabelPosition(side: readonly number[], layout: Layout, river: River, hasClients: boolean): Point {
   const [halfX, halfY] = layout.isNarrow ? [46, 19] : [84, 17];
   const sidePositions = layout.positions.filter(({ id }) => side.includes(id));
-  const mean = (name: 'x' | 'y'): number => sidePositions.reduce((sum, position) => sum + position[name], 0) / sidePositions.length;
+  const mean = (name: 'x' | 'y'): number =>
+    sidePositions.reduce((sum, position) => sum + position[name], 0) / sidePositions.length;
   // Prefers a point outside the ring, where no messages pass.
   const outside = (name: 'x' | 'y'): number => mean(name) * 1.3 - layout.centre[name] * 0.3;
   const preferred = { x: outside('x'), y: outside('y') };
-  const water = river.course.map(({ x, y }): Box => [x, y, river.width / 2, river.width / 2, COST.water]);
+  const water = river.centreLine.map(({ x, y }): Box => [x, y, river.width / 2, river.width / 2, COST.water]);
   const obstacles = [...occupiedBoxes(layout, river, hasClients), ...water];
   let best = { ...preferred, cost: Number.POSITIVE_INFINITY };
   for (let x = halfX; x <= layout.width - halfX; x += GRID_STEP) {
@@ -82,9 +83,9 @@ function overlap(a: number, halfA: number, b: number, halfB: number): number {
 }
 
 /** Whether the segment between two points crosses the river an odd number of times. */
-function isAcross({ course }: River, a: Point, b: Point): boolean {
-  const crossings = course.filter((to, i) => {
-    const from = course[i - 1] ?? to;
+function isAcross({ centreLine }: River, a: Point, b: Point): boolean {
+  const crossings = centreLine.filter((to, i) => {
+    const from = centreLine[i - 1] ?? to;
     return (
       sideOfLine([a, b], from) > 0 !== sideOfLine([a, b], to) > 0 &&
       sideOfLine([from, to], a) * sideOfLine([from, to], b) < 0

@@ -56,9 +56,13 @@ export function assignFigures(operations: readonly ClientOperation[], members: n
       operations.some((other, i) => figures[i] === figure && endTime(other) > beganUs);
     // The first replica is in the middle, so its client takes the figure that a simultaneous request does not need.
     const simultaneous = operations.find((other) => other.beganUs === beganUs && other.member !== 1);
-    const preferredFigure = member !== 1 ? nearestFigure(member) : simultaneous === undefined ? 0 : 1 - nearestFigure(simultaneous.member);
+    const preferredFigure =
+      member !== 1 ? nearestFigure(member) : simultaneous === undefined ? 0 : 1 - nearestFigure(simultaneous.member);
     const assignedFigure = figures[operations.findIndex((other) => other.process === process)];
-    figures.push(assignedFigure ?? (isWaiting(preferredFigure) && !isWaiting(1 - preferredFigure) ? 1 - preferredFigure : preferredFigure));
+    figures.push(
+      assignedFigure ??
+        (isWaiting(preferredFigure) && !isWaiting(1 - preferredFigure) ? 1 - preferredFigure : preferredFigure),
+    );
   }
   return figures;
 }

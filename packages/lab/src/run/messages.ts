@@ -14,7 +14,9 @@ export interface Plan {
 /** Returns the changes that the run does not share with the one from which it was forked, or all if there is none. */
 export function changesSinceFork({ changes, first }: Plan): readonly TimedChange[] {
   if (first === null) return changes;
-  const firstDifferentIndex = changes.findIndex((change, i) => JSON.stringify(change) !== JSON.stringify(first.changes[i]));
+  const firstDifferentIndex = changes.findIndex(
+    (change, i) => JSON.stringify(change) !== JSON.stringify(first.changes[i]),
+  );
   return firstDifferentIndex < 0 ? [] : changes.slice(firstDifferentIndex);
 }
 

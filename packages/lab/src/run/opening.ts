@@ -34,7 +34,9 @@ export function findOpening(recording: Recording, { setup, changes }: Plan): Ope
     const restart = [{ type: 'stop', member } as const, { type: 'start', member } as const];
     return { type: 'change', atUs: elected.atUs + LEADER_RESTART_DELAY_US, changes: restart };
   }
-  const campaign = recording.moments.find(({ type, atUs }) => type === 'asks' && atUs > elected.atUs + LEADER_RESTART_DELAY_US);
+  const campaign = recording.moments.find(
+    ({ type, atUs }) => type === 'asks' && atUs > elected.atUs + LEADER_RESTART_DELAY_US,
+  );
   return campaign === undefined ? { type: 'wait' } : { type: 'show', atUs: campaign.atUs };
 }
 

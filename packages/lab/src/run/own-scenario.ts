@@ -3,8 +3,8 @@
  * its code. The browser remembers it, so that links need only the scenario's name.
  */
 import { signal } from '@preact/signals';
+import { readStored, writeStored } from './local-storage.ts';
 import type { Setup } from './setup.ts';
-import { readStored, writeStored } from './stored.ts';
 
 export interface OwnScenario {
   readonly name: string;

@@ -10,14 +10,16 @@ const LONG_SILENCE_LATENCIES = 40;
 const SILENCE_S = 1.2;
 
 /** Returns the virtual microseconds to play per real second. */
-export function paceAt(recording: Recording, atUs: number): number {
-  const slowSpeed = recording.typicalUs / CROSSING_S;
+export function playbackSpeedAt(recording: Recording, atUs: number): number {
+  const slowSpeed = recording.typicalLatencyUs / CROSSING_S;
   const hasLabelledFlight = recording.flightsAt(atUs).some(({ word }) => word !== '');
   if (hasLabelledFlight) return slowSpeed;
   // When all members have stopped, the silence lasts until the user restarts one, so it is not skipped.
   const areAllStopped = !recording.members.some((states) => latest(states, atUs)?.up === true);
   const silenceUs = areAllStopped ? 0 : recording.silenceAt(atUs);
-  return silenceUs > LONG_SILENCE_LATENCIES * recording.typicalUs ? silenceUs / SILENCE_S : slowSpeed * IDLE_SPEEDUP;
+  return silenceUs > LONG_SILENCE_LATENCIES * recording.typicalLatencyUs
+    ? silenceUs / SILENCE_S
+    : slowSpeed * IDLE_SPEEDUP;
 }
 
 /** A view's caption for one moment. */

@@ -207,7 +207,7 @@ export class Recording {
   }
 
   /** The typical latency of a message. */
-  get typicalUs(): number {
+  get typicalLatencyUs(): number {
     return this.#sampleCount === 0 ? 1_000 : this.#sampleTotalUs / this.#sampleCount;
   }
 

@@ -8,7 +8,7 @@ import type { Change, TimedChange } from './changes.ts';
 import { changesSinceFork, type Plan, type ToEngine, type ToPage } from './messages.ts';
 import { FIRST_OPENING, findOpening, firstPlan } from './opening.ts';
 import { findCodePath } from './own-scenario.ts';
-import { type Narration, paceAt, ReadingTimer } from './pace.ts';
+import { type Narration, playbackSpeedAt, ReadingTimer } from './pace.ts';
 import { type Link, Recording } from './recording.ts';
 import { type Scene, sceneAt } from './scene.ts';
 import { FIRST_SETUP, type Setup } from './setup.ts';
@@ -37,12 +37,12 @@ interface SeekTarget {
   readonly atUs: number;
   /** The expected hash of the run at that moment, or empty if it is not known. */
   readonly engine: string;
-  readonly plays: boolean;
+  readonly shouldPlay: boolean;
 }
 
 /** Returns the scene at this time, in which lost messages linger briefly. */
 export function shownScene(recording: Recording, atUs: number): Scene {
-  return sceneAt(recording, atUs, LINGER_S * paceAt(recording, atUs));
+  return sceneAt(recording, atUs, LINGER_S * playbackSpeedAt(recording, atUs));
 }
 
 export class RunStore {
@@ -75,7 +75,7 @@ export class RunStore {
   readonly linkedUs = signal<number | null>(null);
 
   /** The selected replica's letter or message's flight ID. Empty if nothing is selected. */
-  readonly pick = signal('');
+  readonly selection = signal('');
   /** The current view's own state, which is stored in the address. */
   readonly viewState = signal('');
   /** An error message for the user. Empty if there is none. */
@@ -128,7 +128,7 @@ export class RunStore {
     const isFirst = JSON.stringify(setup) === JSON.stringify(FIRST_SETUP);
     if (!isFirst) return this.open({ setup, changes: [], first: null }, null, '');
     this.open(firstPlan(), FIRST_OPENING.atUs, '');
-    this.#target = { atUs: FIRST_OPENING.atUs, engine: '', plays: true };
+    this.#target = { atUs: FIRST_OPENING.atUs, engine: '', shouldPlay: true };
   }
 
   /** Opens a run at a moment. `engine` is the expected hash of the run there, or empty. */
@@ -139,21 +139,21 @@ export class RunStore {
       this.#atUs.value = 0;
       this.#isPlaying.value = false;
       this.#isSeeking.value = true;
-      this.pick.value = '';
+      this.selection.value = '';
       this.linkedUs.value = engine === '' ? null : atUs;
     });
     this.#requestedUntilUs = 0;
     this.#furthestSeenUs = 0;
     this.#areChangesReplayed = false;
     this.#isFindingStart = atUs === null;
-    this.#target = atUs === null ? null : { atUs, engine, plays: false };
+    this.#target = atUs === null ? null : { atUs, engine, shouldPlay: false };
     this.#isOpenAcknowledged = false;
     this.#engine.send({ type: 'open', plan, opening: ++this.#openCount, code: findCodePath(plan.setup) });
     this.#runAheadTo(atUs ?? 0);
   }
 
   /** Discards scheduled future changes, such as the rest of a lesson. */
-  dropFuture(): void {
+  discardFutureChanges(): void {
     const { changes, ...plan } = this.#plan.peek();
     const atUs = this.#target?.atUs ?? this.#atUs.peek();
     const past = changes.filter((each) => each.atUs <= atUs);
@@ -170,7 +170,7 @@ export class RunStore {
       view,
       plan: this.#plan.value,
       atUs: this.#atUs.value,
-      pick: this.pick.value,
+      pick: this.selection.value,
       engine,
       viewState: this.viewState.value,
     });
@@ -205,7 +205,8 @@ export class RunStore {
   tick(seconds: number): void {
     const [recording] = this.#recordings.peek();
     if (recording === undefined || !this.#isPlaying.peek()) return;
-    const targetPaceUs = paceAt(recording, this.#atUs.peek()) * (this.setup.peek().variant === 'dare' ? DARE_SPEED : 1);
+    const targetPaceUs =
+      playbackSpeedAt(recording, this.#atUs.peek()) * (this.setup.peek().variant === 'dare' ? DARE_SPEED : 1);
     // Eases towards the target speed.
     this.#paceUs += (targetPaceUs - this.#paceUs) * Math.min(1, seconds * 5);
     this.advance(this.#atUs.peek() + this.#paceUs * seconds, seconds);
@@ -359,13 +360,13 @@ export class RunStore {
     for (const change of found.changes) this.change(change);
   }
 
-  #seekTarget({ atUs, engine, plays }: SeekTarget): void {
+  #seekTarget({ atUs, engine, shouldPlay }: SeekTarget): void {
     const [recording] = this.#recordings.value;
     if (recording === undefined || (recording.endUs < atUs && recording.ending === null)) return this.#runAheadTo(atUs);
     this.#target = null;
     this.#isSeeking.value = false;
     this.seek(atUs);
-    if (plays) this.play();
+    if (shouldPlay) this.play();
     const hash = (recording.hashes[recording.eventAt(atUs) - 1] ?? 0).toString(36);
     if (engine === '' || engine === hash) return;
     this.notice.value = 'The engine has changed since this link was made, so the run may not be the same.';

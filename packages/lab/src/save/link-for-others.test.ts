@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { isLocal, buildLink } from './link-for-others.ts';
+import { buildLink, isLocal } from './link-for-others.ts';
 
 const LOCAL_URL = 'http://127.0.0.1:7653/';
 const PUBLIC_URL = 'https://owner.example/name/';

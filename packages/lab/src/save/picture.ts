@@ -30,7 +30,9 @@ export function renderPicture(stage: Element, text: PictureText): SVGElement {
   const titles = wrapText(text.title, `500 ${TITLE_TEXT.size}px ${family}`, width);
   const links = wrapText(text.link, `400 ${FOOTER_TEXT.size}px ${family}`, width);
   const above = MARGIN + titles.length * TITLE_TEXT.line + 12;
-  const footer = [text.about, ...(links.length > MAX_LINK_LINES ? [LINK_TOO_LONG_TEXT] : links)].filter((line) => line !== '');
+  const footer = [text.about, ...(links.length > MAX_LINK_LINES ? [LINK_TOO_LONG_TEXT] : links)].filter(
+    (line) => line !== '',
+  );
   const below = above + height + 20;
   const totalHeight = below + footer.length * FOOTER_TEXT.line + MARGIN - 8;
   const picture = svgElement('svg', {

@@ -2,7 +2,7 @@
 import { useSignal } from '@preact/signals';
 import type { JSX } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
-import { ActionButton } from '../page/act.tsx';
+import { ActionButton } from '../page/action-button.tsx';
 import type { RunStore } from '../run/store.ts';
 import { type SavedView, savePicture } from './save-picture.ts';
 import { saveRun } from './save-run.ts';

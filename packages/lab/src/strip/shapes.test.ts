@@ -3,7 +3,7 @@ import { newRun } from '../engine/session.test-support.ts';
 import { cutBetween } from '../ring/river.ts';
 import { FIRST_SETUP } from '../run/setup.ts';
 import { computeBands } from './bands.ts';
-import { stripShapes, formatTime, computeWindowEndUs } from './shapes.ts';
+import { computeWindowEndUs, formatTime, stripShapes } from './shapes.ts';
 import { findNextStepUs } from './steps.ts';
 
 /** Returns a forked run in which the leader is partitioned off, and the majority elects another one. */
@@ -38,8 +38,8 @@ describe('the strip', () => {
     const shapes = stripShapes({ recording, first, forkUs, partedUs, fromUs: 0, toUs: 1_300_000, width: 1_300 });
     expect(shapes.fork).toEqual({ x: 650, partedX: 650 });
     expect(shapes.bands.every(({ x }) => x >= 650)).toBe(true);
-    expect(shapes.past[0]?.x).toBe(0);
-    expect(shapes.pools).toHaveLength(1);
+    expect(shapes.originalBands[0]?.x).toBe(0);
+    expect(shapes.partitions).toHaveLength(1);
   });
 
   test('has round tick labels, and doubles its span when the run nears its end', () => {

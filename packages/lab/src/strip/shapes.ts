@@ -33,8 +33,8 @@ export interface StripShapes {
   readonly ticks: readonly { readonly x: number; readonly text: string; readonly anchor: 'start' | 'middle' | 'end' }[];
   readonly bands: readonly BandShape[];
   /** The bands of the original run, drawn as a thin line above the fork. */
-  readonly past: readonly BandShape[];
-  readonly pools: readonly { readonly x: number; readonly width: number }[];
+  readonly originalBands: readonly BandShape[];
+  readonly partitions: readonly { readonly x: number; readonly width: number }[];
   readonly marks: readonly MarkShape[];
   readonly fork: { readonly x: number; readonly partedX: number | null } | null;
   /** The maximum number of simultaneous leaders. */
@@ -58,21 +58,25 @@ export function stripShapes(input: StripInput): StripShapes {
   const rows = assignRows(bands);
   // For protocols shown as plain text, the page cannot interpret leadership.
   const isPlain = recording.members.some(([state]) => state?.state !== undefined);
-  const partitions = findPartitions(recording).filter((span) => span.toUs > ownStartUs && isVisible(span.fromUs, span.toUs));
+  const partitions = findPartitions(recording).filter(
+    (span) => span.toUs > ownStartUs && isVisible(span.fromUs, span.toUs),
+  );
   return {
     ticks: computeTicks(input),
     bands: bands
       .map((band, i) => bandShape(band, x, (rows[i] ?? 0) * ROW_HEIGHT))
       .map((band) => (isPlain && band.type === 'none' ? { ...band, text: '' } : band)),
-    past:
+    originalBands:
       first === null
         ? []
         : computeBands(first)
             .filter((band) => isVisible(band.fromUs, band.toUs))
             .map((band) => bandShape(band, x, 0)),
-    pools: partitions.map((span) => ({ x: x(span.fromUs), width: x(span.toUs) - x(span.fromUs) })),
+    partitions: partitions.map((span) => ({ x: x(span.fromUs), width: x(span.toUs) - x(span.fromUs) })),
     marks: markedMoments(recording.moments)
-      .filter(({ type, atUs }) => type !== 'asks' && type !== 'elected' && atUs >= ownStartUs && isVisible(atUs, atUs + 1))
+      .filter(
+        ({ type, atUs }) => type !== 'asks' && type !== 'elected' && atUs >= ownStartUs && isVisible(atUs, atUs + 1),
+      )
       .map(({ type, atUs, text, member }) => ({
         x: x(atUs),
         type,

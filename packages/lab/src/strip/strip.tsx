@@ -5,7 +5,7 @@ import { useMemo, useRef } from 'preact/hooks';
 import { useSize } from '../page/size.ts';
 import type { Recording } from '../run/recording.ts';
 import type { RunStore } from '../run/store.ts';
-import { type BandShape, type StripShapes, stripShapes, computeWindowEndUs } from './shapes.ts';
+import { type BandShape, computeWindowEndUs, type StripShapes, stripShapes } from './shapes.ts';
 import { type Span, scrollSpanTo, zoomSpan } from './zoom.ts';
 
 const TOP = 22;
@@ -73,10 +73,12 @@ function useSpan(run: RunStore): Zoom {
   if (furthestPlayed.current.recording !== recording) furthestPlayed.current = { recording, atUs: 0 };
   furthestPlayed.current.atUs = Math.max(furthestPlayed.current.atUs, atUs);
   const totalUs =
-    recording === null ? 1 : (finalDurationUs(recording) ?? computeWindowEndUs(furthestPlayed.current.atUs, recording.typicalUs));
+    recording === null
+      ? 1
+      : (finalDurationUs(recording) ?? computeWindowEndUs(furthestPlayed.current.atUs, recording.typicalLatencyUs));
   const span = zoomedSpan.value === null ? { fromUs: 0, toUs: totalUs } : scrollSpanTo(zoomedSpan.value, atUs);
   const zoomBy = (factor: number, centreUs: number): void => {
-    zoomedSpan.value = zoomSpan(span, centreUs, factor, totalUs, recording?.typicalUs ?? 1);
+    zoomedSpan.value = zoomSpan(span, centreUs, factor, totalUs, recording?.typicalLatencyUs ?? 1);
   };
   return { span, zoomBy };
 }
@@ -109,8 +111,8 @@ function Drawing({
   readonly atX: number;
   readonly width: number;
 }): JSX.Element {
-  const { ticks, bands, past, pools, marks, fork, rows } = shapes;
-  const top = past.length > 0 ? TOP + 8 : TOP + 10;
+  const { ticks, bands, originalBands, partitions, marks, fork, rows } = shapes;
+  const top = originalBands.length > 0 ? TOP + 8 : TOP + 10;
   return (
     <>
       {ticks.map(({ x, text, anchor }) => (
@@ -118,10 +120,10 @@ function Drawing({
           {text}
         </text>
       ))}
-      {past.map((band) => (
+      {originalBands.map((band) => (
         <rect key={band.x} class={`band past ${band.type}`} x={band.x} y={2} width={band.width} height={6} rx={3} />
       ))}
-      {pools.map(({ x, width: bandWidth }) => (
+      {partitions.map(({ x, width: bandWidth }) => (
         <rect
           key={x}
           class="pool"
@@ -143,8 +145,8 @@ function Drawing({
             <title>{mark.text}</title>
           </path>
         ))}
-      <path class="now" d={`M${atX} ${past.length > 0 ? 14 : 4}V68`} />
-      <circle class="now-knob" cx={atX} cy={past.length > 0 ? 14 : 5} r={5} />
+      <path class="now" d={`M${atX} ${originalBands.length > 0 ? 14 : 4}V68`} />
+      <circle class="now-knob" cx={atX} cy={originalBands.length > 0 ? 14 : 5} r={5} />
     </>
   );
 }

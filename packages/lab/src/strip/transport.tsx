@@ -9,7 +9,7 @@ const MILLISECOND_CLOCK_US = 2_000;
 
 export function Transport({ run }: { readonly run: RunStore }): JSX.Element {
   const isPlaying = run.isPlaying.value;
-  const showsMilliseconds = (run.recording?.typicalUs ?? 0) < MILLISECOND_CLOCK_US;
+  const showsMilliseconds = (run.recording?.typicalLatencyUs ?? 0) < MILLISECOND_CLOCK_US;
   const clock = showsMilliseconds
     ? `${(run.atUs.value / 1e3).toFixed(isPlaying ? 1 : 3)} ms`
     : `${(run.atUs.value / 1e6).toFixed(isPlaying ? 2 : 3)} s`;

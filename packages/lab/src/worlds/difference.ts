@@ -1,6 +1,6 @@
 /** Finds the first visible event that occurs in only one of two side-by-side runs (worlds). */
 import type { Words } from '../ring/names.tsx';
-import { type ClientOperation, listOperations, formatKeyValue } from '../run/client-operations.ts';
+import { type ClientOperation, formatKeyValue, listOperations } from '../run/client-operations.ts';
 import { latest, type MemberState, type Recording } from '../run/recording.ts';
 
 /** Two runs with the same clients and faults. The replicas follow a rule in one run, and break it in the other. */
@@ -141,7 +141,11 @@ function appendEvents(states: readonly MemberState[], member: number): VisibleEv
     );
     return added.map(({ index, text }) => {
       const repeatSuffix = log.some((entry) => entry.text === text && entry.index < index) ? ' a second time' : '';
-      const copy = { who: [member], does: [`puts ${formatWrite(text)} into its log${repeatSuffix}`], otherwise: 'does not' };
+      const copy = {
+        who: [member],
+        does: [`puts ${formatWrite(text)} into its log${repeatSuffix}`],
+        otherwise: 'does not',
+      };
       return { atUs, subject: `copy ${member} ${index}`, member, ...copy };
     });
   });

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { resetError, refusedError, status } from '../testing/support.test-support.ts';
+import { refusedError, resetError, status } from '../testing/support.test-support.ts';
 import { classify, isTargetFailure } from './classify.ts';
 import { ResilienceError } from './outcome.ts';
 
@@ -62,10 +62,13 @@ describe('an error after which the work may have been done', () => {
     ['mongodb', error('connection 3 to 127.0.0.1:27017 closed', { name: 'MongoNetworkError' })],
     ['a page of HTML instead of JSON', badJson()],
     ['node-fetch, a page of HTML', error('invalid json response body at http://a/ reason: <', { name: 'FetchError' })],
-    ['an error three causes further in', error('a', { cause: error('b', { cause: error('c', { cause: resetError() }) }) })],
+    [
+      'an error three causes further in',
+      error('a', { cause: error('b', { cause: error('c', { cause: resetError() }) }) }),
+    ],
     ['one of several attempts', new AggregateError([refusedError(), resetError()], 'all failed')],
     ["a program's own 503 for a lost connection", Object.assign(status(503), { cause: resetError() })],
-    ['a time-out further in', error('no user', { cause: new ResilienceError('TIMEOUT', 'too late') })],
+    ['a timeout further in', error('no user', { cause: new ResilienceError('TIMEOUT', 'too late') })],
     ['an abort by AbortSignal.timeout', error('aborted', { name: 'AbortError', cause: { name: 'TimeoutError' } })],
     ['gRPC INTERNAL', grpc(13, 'INTERNAL')],
     ['gRPC UNKNOWN', grpc(2, 'UNKNOWN')],
@@ -91,7 +94,7 @@ describe('an error after which the work may have been done', () => {
 test.each<[string, unknown]>([
   ['fetch', typeError('fetch failed', refusedError())],
   ['axios over fetch', error('Network Error', { code: 'ERR_NETWORK', cause: refusedError() })],
-  ['a time-out while connecting', error('connect ETIMEDOUT 10.0.0.1:80', { code: 'ETIMEDOUT', syscall: 'connect' })],
+  ['a timeout while connecting', error('connect ETIMEDOUT 10.0.0.1:80', { code: 'ETIMEDOUT', syscall: 'connect' })],
   [
     'TLS that was never established',
     error('Client network socket disconnected before secure TLS connection was established', { code: 'ECONNRESET' }),

@@ -4,7 +4,7 @@ import { classifyConnectionError, isBadJson, isInvalidRequest, mentionsLostConne
 import { classifyDatabaseError } from './database-error.ts';
 import { checkOutcome } from './options.ts';
 import { isResilienceError, type Outcome, type OutcomePredicate, type ResilienceCode } from './outcome.ts';
-import { classifyServiceError, statusOf, getErrorStatus } from './service-error.ts';
+import { classifyServiceError, getErrorStatus, statusOf } from './service-error.ts';
 
 interface ClassTraits {
   /** Whether `retry` retries outcomes of this class by default. */

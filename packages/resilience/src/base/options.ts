@@ -97,7 +97,10 @@ export function withDefaults<Options extends object, Defaults extends DefaultsOf
     );
   }
   const defaultValues = defaults as Readonly<Record<string, unknown>>;
-  const entries = names.map((name) => [name, defaultValues[name] === undefined ? passed[name] : (passed[name] ?? defaultValues[name])]);
+  const entries = names.map((name) => [
+    name,
+    defaultValues[name] === undefined ? passed[name] : (passed[name] ?? defaultValues[name]),
+  ]);
   return Object.fromEntries(entries) as WithDefaults<Options, Defaults>;
 }
 

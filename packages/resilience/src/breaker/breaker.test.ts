@@ -9,7 +9,14 @@ import { retry } from '../retry/retry.ts';
 import { retryBudget } from '../retry/retry-core.ts';
 import type { Runtime } from '../runtime/runtime.ts';
 import { prometheusText } from '../telemetry/prometheus.ts';
-import { Deferred, genericError, refusedError, status, VirtualPlatform, watch } from '../testing/support.test-support.ts';
+import {
+  Deferred,
+  genericError,
+  refusedError,
+  status,
+  VirtualPlatform,
+  watch,
+} from '../testing/support.test-support.ts';
 import { timeout } from '../timeout/timeout.ts';
 import { type BreakerOptions, breaker } from './breaker.ts';
 import type { BreakerChange, BreakerSnapshot } from './breaker-core.ts';
@@ -230,9 +237,11 @@ describe('an open breaker', () => {
       await guard.tryRun(() => Promise.reject(genericError()));
       return guard.state.retryAfterMs;
     };
-    expect([await getFirstOpenMs({}), await getFirstOpenMs({ maxOpenFor: '1m' }), await getFirstOpenMs({ maxOpenFor: '2s' })]).toEqual([
-      5_000, 5_000, 2_000,
-    ]);
+    expect([
+      await getFirstOpenMs({}),
+      await getFirstOpenMs({ maxOpenFor: '1m' }),
+      await getFirstOpenMs({ maxOpenFor: '2s' }),
+    ]).toEqual([5_000, 5_000, 2_000]);
   });
 
   test('calls succeed again within a minute after an outage of a quarter of an hour', async () => {

@@ -1,5 +1,5 @@
-import { type Verdict, getVerdict } from '../base/classify.ts';
-import { type Hold, createHold, Listeners } from '../base/listeners.ts';
+import { getVerdict, type Verdict } from '../base/classify.ts';
+import { createHold, type Hold, Listeners } from '../base/listeners.ts';
 import {
   checkCallback,
   checkInteger,

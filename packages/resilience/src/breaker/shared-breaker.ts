@@ -105,7 +105,8 @@ export class SharedBreaker extends Breaker implements Disposable {
     const newest = new Map<string, BreakerVote>();
     for (const vote of votes) {
       const previous = newest.get(vote.observer);
-      if (vote.forMs > 0 && (previous === undefined || previous.sequence < vote.sequence)) newest.set(vote.observer, vote);
+      if (vote.forMs > 0 && (previous === undefined || previous.sequence < vote.sequence))
+        newest.set(vote.observer, vote);
     }
     const active = [...newest.values()];
     if (active.length < this.#options.quorum) return;

@@ -26,7 +26,10 @@ describe('a fallback', () => {
   test('may be async, and may fail', async () => {
     const { runtime } = new VirtualPlatform();
     const slow = fallback(async (outcome) => (outcome.ok ? 'never' : 'later'), { runtime });
-    expect(await slow.tryRun(() => Promise.reject(genericError()))).toMatchObject({ value: 'later', degraded: 'fallback' });
+    expect(await slow.tryRun(() => Promise.reject(genericError()))).toMatchObject({
+      value: 'later',
+      degraded: 'fallback',
+    });
     const broken = pipeline(
       'broken',
       fallback(() => Promise.reject(new Error('no copy either')), { runtime }),

@@ -60,7 +60,7 @@ describe('a fleet of clients during a brownout', () => {
   });
 });
 
-describe("100 clients contending for one row (Brooker’s simulation)", () => {
+describe('100 clients contending for one row (Brooker’s simulation)', () => {
   const median = (jitter: Parameters<typeof simulateContention>[1]) => {
     const runs = Array.from({ length: 9 }, (_, seed) => simulateContention(100, jitter, seed + 1));
     const middle = (values: number[]) => values.sort((left, right) => left - right)[4] as number;

@@ -17,7 +17,9 @@ function setUp(durationsMs: number[], options: Partial<HedgeOptions> = {}) {
     new Promise((resolve, reject) => {
       started.push(clock.now());
       const durationMs = durationsMs[started.length - 1] ?? 0;
-      clock.schedule(Math.abs(durationMs), () => (durationMs < 0 ? reject(genericError()) : resolve(`start ${attempt}`)));
+      clock.schedule(Math.abs(durationMs), () =>
+        durationMs < 0 ? reject(genericError()) : resolve(`start ${attempt}`),
+      );
       signal.addEventListener('abort', () => stopped.push(clock.now()));
     });
   return { clock, policy, work, started, stopped };

@@ -60,7 +60,11 @@ export class Hedge extends Policy {
   readonly #latencies = new Latencies(256);
 
   constructor(options: HedgeOptions) {
-    const { after, idempotent, maxHedges, budget, on, ...policyOptions } = withDefaults('hedge', options, HEDGE_DEFAULTS);
+    const { after, idempotent, maxHedges, budget, on, ...policyOptions } = withDefaults(
+      'hedge',
+      options,
+      HEDGE_DEFAULTS,
+    );
     super('hedge', policyOptions);
     if (idempotent !== true) {
       throw misconfigured('hedge may execute the work twice. Set idempotent to true to confirm that this is safe.');

@@ -35,7 +35,9 @@ describe('a rate limit', () => {
       for (let call = 0; call < calls; call++) if ((await quota.tryRun(() => 1)).ok) passed.push(second);
       await clock.advance(1_000);
     }
-    const countsPerMinute = passed.map((from) => passed.filter((timeMs) => timeMs >= from && timeMs < from + 60).length);
+    const countsPerMinute = passed.map(
+      (from) => passed.filter((timeMs) => timeMs >= from && timeMs < from + 60).length,
+    );
     expect(Math.max(...countsPerMinute)).toBe(15);
   });
 
@@ -58,7 +60,9 @@ describe('a rate limit', () => {
             starts.splice(starts.indexOf(cancelledStart), 1);
           }
         }
-        const countsPerWindow = starts.map((from) => starts.filter((start) => start >= from && start < from + 10).length);
+        const countsPerWindow = starts.map(
+          (from) => starts.filter((start) => start >= from && start < from + 10).length,
+        );
         expect(Math.max(...countsPerWindow)).toBeLessThanOrEqual(permits);
       }),
       { numRuns: 300 },
@@ -253,7 +257,7 @@ describe('an adaptive limit', () => {
     expect(await limitAfter(throwingPredicate)).toEqual({ limit: 10, running: 0, waiting: 0 });
   });
 
-  test("P6: an abort by the caller does not change the limit", async () => {
+  test('P6: an abort by the caller does not change the limit', async () => {
     const clock = new VirtualPlatform();
     const limit = adaptiveLimit({ algorithm: 'aimd', initial: 10, runtime: clock.runtime });
     const controller = new AbortController();
@@ -265,25 +269,22 @@ describe('an adaptive limit', () => {
   });
 });
 
-test.each(['adaptive limit', 'throttle'])(
-  'the %s ignores rejections by an inner policy',
-  async (kind) => {
-    const { runtime } = new VirtualPlatform();
-    const limit = adaptiveLimit({ runtime });
-    const throttler = throttle({ runtime });
-    const fullBulkhead = bulkhead({ limit: 1, runtime });
-    watch(fullBulkhead.run(() => new Promise(() => {})));
-    // Behind a policy that splits the pipeline, the rejection looks like the work's own error.
-    const users = pipeline('users', kind === 'throttle' ? throttler : limit, coalesce({ runtime }), fullBulkhead);
-    for (let call = 0; call < 50; call++) {
-      expect(await users.tryRun(() => 1, { key: 'a' })).toMatchObject({ error: { code: 'REJECTED' } });
-    }
-    expect(limit.algorithm.limit).toBe(20);
-    for (let call = 0; call < 3; call++) await throttler.tryRun(() => Promise.reject(genericError()));
-    // Only the three real failures were counted, not the 50 rejections.
-    expect(throttler.inspect()).toMatchObject({ refuseProbability: 3 / 4 });
-  },
-);
+test.each(['adaptive limit', 'throttle'])('the %s ignores rejections by an inner policy', async (kind) => {
+  const { runtime } = new VirtualPlatform();
+  const limit = adaptiveLimit({ runtime });
+  const throttler = throttle({ runtime });
+  const fullBulkhead = bulkhead({ limit: 1, runtime });
+  watch(fullBulkhead.run(() => new Promise(() => {})));
+  // Behind a policy that splits the pipeline, the rejection looks like the work's own error.
+  const users = pipeline('users', kind === 'throttle' ? throttler : limit, coalesce({ runtime }), fullBulkhead);
+  for (let call = 0; call < 50; call++) {
+    expect(await users.tryRun(() => 1, { key: 'a' })).toMatchObject({ error: { code: 'REJECTED' } });
+  }
+  expect(limit.algorithm.limit).toBe(20);
+  for (let call = 0; call < 3; call++) await throttler.tryRun(() => Promise.reject(genericError()));
+  // Only the three real failures were counted, not the 50 rejections.
+  expect(throttler.inspect()).toMatchObject({ refuseProbability: 3 / 4 });
+});
 
 describe('a throttle', () => {
   test('rejects nothing while the target accepts at least half', async () => {

@@ -89,7 +89,11 @@ class RateLimitStage extends SlowPathStage {
       return QUEUED;
     }
     const retryAfterMs = this.#core.waitMs(now);
-    return call.reject('RATE_LIMITED', `"${this.#name}" has reached its rate limit. Retry after retryAfterMs.`, retryAfterMs);
+    return call.reject(
+      'RATE_LIMITED',
+      `"${this.#name}" has reached its rate limit. Retry after retryAfterMs.`,
+      retryAfterMs,
+    );
   }
 
   override leave(): Departure {

@@ -9,7 +9,7 @@ import {
   type ResilienceError,
 } from '../base/outcome.ts';
 import type { Runtime } from '../runtime/runtime.ts';
-import { findBodyStream, Context, cancelWithSignal, FailedResponse } from './context.ts';
+import { Context, cancelWithSignal, FailedResponse, findBodyStream } from './context.ts';
 import type { Reporter } from './reporter.ts';
 import { REJECTED, type Waiter } from './stage.ts';
 

@@ -25,7 +25,7 @@ export interface FrameParts {
   /** Only the outermost frame counts calls. */
   readonly outermost: boolean;
   /** The branch that follows the last stage, or null if the work follows directly. */
-  readonly within: { readonly branch: Branch; readonly inner: Frame } | null;
+  readonly next: { readonly branch: Branch; readonly inner: Frame } | null;
 }
 
 /**
@@ -47,7 +47,7 @@ export class Frame {
   readonly #permitFastPath: FastPath | null;
   readonly #permitDepth: number;
   readonly #outermost: boolean;
-  readonly #within: FrameParts['within'];
+  readonly #within: FrameParts['next'];
 
   constructor(parts: FrameParts) {
     this.#runtime = parts.runtime;
@@ -60,9 +60,9 @@ export class Frame {
     this.#permitDepth = permitStages[0] === undefined ? -1 : parts.stages.indexOf(permitStages[0]);
     const slowStages = parts.stages.filter((stage) => stage.fastPath === null);
     const allFast = slowStages.length === 0 && permitStages.length <= 1;
-    this.#hasFastPath = allFast && parts.within === null && parts.outermost;
+    this.#hasFastPath = allFast && parts.next === null && parts.outermost;
     this.#outermost = parts.outermost;
-    this.#within = parts.within;
+    this.#within = parts.next;
   }
 
   /** With `throws`, resolves with the value or rejects. Otherwise resolves with an `Outcome`. */

@@ -1,4 +1,4 @@
-import { type Hold, createHold } from '../base/listeners.ts';
+import { createHold, type Hold } from '../base/listeners.ts';
 import { checkPolicies, misconfigured } from '../base/options.ts';
 import { createRejection, type Outcome } from '../base/outcome.ts';
 import type { Runtime } from '../runtime/runtime.ts';

@@ -99,10 +99,10 @@ export function buildFrame(
     const part = policy.at(stages.length);
     if (part.type === 'branch') {
       const inner = buildFrame(policies.slice(index + 1), runtime, reporter, false);
-      return new Frame({ runtime, reporter, stages, cancels, outermost, within: { branch: part.branch, inner } });
+      return new Frame({ runtime, reporter, stages, cancels, outermost, next: { branch: part.branch, inner } });
     }
     stages.push(part.stage);
     cancels ||= part.cancels;
   }
-  return new Frame({ runtime, reporter, stages, cancels, outermost, within: null });
+  return new Frame({ runtime, reporter, stages, cancels, outermost, next: null });
 }

@@ -44,7 +44,7 @@ describe('beforeRetry', () => {
     expect(call.error).toBe(denied);
   });
 
-  test("is cancelled through its signal when the call times out or the caller aborts", async () => {
+  test('is cancelled through its signal when the call times out or the caller aborts', async () => {
     const clock = new VirtualPlatform();
     const { runtime } = clock;
     const signals: AbortSignal[] = [];

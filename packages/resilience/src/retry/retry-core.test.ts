@@ -1,6 +1,13 @@
 /** Exhaustively checks the retry policy against a small reference model, for short sequences of outcomes. */
 import { expect, test } from 'vitest';
-import { resetError, genericError, refusedError, status, VirtualPlatform, watch } from '../testing/support.test-support.ts';
+import {
+  genericError,
+  refusedError,
+  resetError,
+  status,
+  VirtualPlatform,
+  watch,
+} from '../testing/support.test-support.ts';
 import { retry } from './retry.ts';
 import { retryBudget } from './retry-core.ts';
 
@@ -16,15 +23,23 @@ const OUTCOMES = {
 type OutcomeName = keyof typeof OUTCOMES;
 
 /** The reference model: returns how many attempts a call makes if its attempts have the given outcomes. */
-function expectedAttempts(outcomes: readonly OutcomeName[], maxRetries: number, tokens: number, idempotent: boolean): number {
-  const isRetryable = (outcome: OutcomeName) => outcome === 'refused' || outcome === 'failed' || (outcome === 'broken' && idempotent);
+function expectedAttempts(
+  outcomes: readonly OutcomeName[],
+  maxRetries: number,
+  tokens: number,
+  idempotent: boolean,
+): number {
+  const isRetryable = (outcome: OutcomeName) =>
+    outcome === 'refused' || outcome === 'failed' || (outcome === 'broken' && idempotent);
   const stop = outcomes.findIndex((outcome) => !isRetryable(outcome));
   return Math.min(stop === -1 ? outcomes.length : stop + 1, maxRetries + 1, tokens + 1);
 }
 
 function sequences(length: number): OutcomeName[][] {
   if (length === 0) return [[]];
-  return sequences(length - 1).flatMap((head) => (Object.keys(OUTCOMES) as OutcomeName[]).map((outcome) => [...head, outcome]));
+  return sequences(length - 1).flatMap((head) =>
+    (Object.keys(OUTCOMES) as OutcomeName[]).map((outcome) => [...head, outcome]),
+  );
 }
 
 test('P16, P17: makes exactly the attempts that the model predicts, for every sequence of four outcomes', async () => {

@@ -6,7 +6,14 @@ import { breaker } from '../breaker/breaker.ts';
 import { bulkhead } from '../bulkhead/bulkhead.ts';
 import { pipeline } from '../pipeline/pipeline.ts';
 import { Runtime } from '../runtime/runtime.ts';
-import { resetError, genericError, refusedError, status, VirtualPlatform, watch } from '../testing/support.test-support.ts';
+import {
+  genericError,
+  refusedError,
+  resetError,
+  status,
+  VirtualPlatform,
+  watch,
+} from '../testing/support.test-support.ts';
 import { timeout } from '../timeout/timeout.ts';
 import { type RetryOptions, retry } from './retry.ts';
 import { backoffMs, type Growth, type Jitter, retryBudget } from './retry-core.ts';
@@ -209,7 +216,7 @@ describe('P16, S13: which failures are retried', () => {
     ['a broken connection', resetError],
     ['a bad gateway', () => status(502)],
     ['a 503 that does not say when to come back', () => status(503)],
-    ['a time-out of fetch', () => new DOMException('timeout', 'TimeoutError')],
+    ['a timeout of fetch', () => new DOMException('timeout', 'TimeoutError')],
     ['a fetch that lost its connection', () => Object.assign(new TypeError('fetch failed'), { cause: resetError() })],
   ])('P16: retries %s only for idempotent work, because the outcome is unknown', async (_, error) => {
     expect((await runFailingWork(error)).times).toHaveLength(1);
@@ -466,11 +473,15 @@ describe('P18: Retry-After', () => {
   });
 
   test('P18: is capped by maxRetryAfter', async () => {
-    const { times } = await runFailingWork(errorWithRetryAfter('86400'), { maxRetries: 1, baseDelay: '1s', maxRetryAfter: '10s' });
+    const { times } = await runFailingWork(errorWithRetryAfter('86400'), {
+      maxRetries: 1,
+      baseDelay: '1s',
+      maxRetryAfter: '10s',
+    });
     expect(times).toEqual([0, 10_000]);
   });
 
-  test("P18: may be a date, which is compared with the Date header", async () => {
+  test('P18: may be a date, which is compared with the Date header', async () => {
     const dated = () =>
       Object.assign(new Error('HTTP 503'), {
         response: {

@@ -1,4 +1,4 @@
-import { classify, type OutcomeClass, getTraits } from '../base/classify.ts';
+import { classify, getTraits, type OutcomeClass } from '../base/classify.ts';
 import { Listeners } from '../base/listeners.ts';
 import {
   checkCallback,
@@ -14,7 +14,7 @@ import {
 import { type GiveUpReason, type Outcome, type OutcomePredicate, ResilienceError } from '../base/outcome.ts';
 import { mayFollowRedirect, observeRedirects } from '../base/redirects.ts';
 import { releaseResponse, retryAfterOf } from '../base/response.ts';
-import { isErrorOfSafeRequest, type LibraryRetries, detectLibraryRetries } from '../base/service-error.ts';
+import { detectLibraryRetries, isErrorOfSafeRequest, type LibraryRetries } from '../base/service-error.ts';
 import type { Call } from '../pipeline/call.ts';
 import { type Context, FailedResponse } from '../pipeline/context.ts';
 import { type Part, Policy, type PolicyOptions } from '../pipeline/policy.ts';
@@ -125,7 +125,8 @@ export class Retry extends Policy {
     const { budget, deadline, maxRetryAfter } = resolved;
     for (const option of ['on', 'retryAfter'] as const) checkSyncCallback(resolved[option], option);
     for (const option of ['onRetry', 'beforeRetry'] as const) checkCallback(resolved[option], option);
-    for (const option of ['idempotent', 'nested'] as const) checkOneOf(resolved[option] ?? false, option, [true, false]);
+    for (const option of ['idempotent', 'nested'] as const)
+      checkOneOf(resolved[option] ?? false, option, [true, false]);
     if (budget !== undefined && budget !== null) checkMethods(budget, 'budget', ['deposit', 'tryWithdraw']);
     super('retry', resolved);
     const maxMs = durationMs(resolved.maxDelay, 'maxDelay');

@@ -30,12 +30,18 @@ const MEMBERS = [...STRING_MEMBERS, 'headers', 'body', 'keepalive', 'signal', 'w
  * Copies the arguments of a `fetch` call, except the `ignored` members of `init`. Like `fetch`, it fails with a
  * `TypeError` if an argument cannot be converted.
  */
-export function copyFetchArguments(input: unknown, callerInit?: unknown, ignored: readonly string[] = []): FetchArguments {
+export function copyFetchArguments(
+  input: unknown,
+  callerInit?: unknown,
+  ignored: readonly string[] = [],
+): FetchArguments {
   const original = getStringTag(input) === 'Request' ? (input as Request) : null;
   const target = original ?? (getStringTag(input) === 'URL' ? construct<URL>(input, input) : `${input as string}`);
   const { signal = original?.signal, ...init } = copyInit(callerInit, ignored);
   if (signal !== undefined && signal !== null && typeof (signal as Fields)['addEventListener'] !== 'function') {
-    throw createTypeError(`Invalid value for signal: ${formatValue(signal)}. Use an AbortSignal, such as controller.signal.`);
+    throw createTypeError(
+      `Invalid value for signal: ${formatValue(signal)}. Use an AbortSignal, such as controller.signal.`,
+    );
   }
   const usesOwnBody = (init['body'] ?? null) === null && (original?.body ?? null) !== null;
   // A new Request takes the body over, so that the caller can no longer read it.

@@ -7,7 +7,7 @@ import { hedge } from '../hedge/hedge.ts';
 import { throttle } from '../limits/throttle.ts';
 import { retry } from '../retry/retry.ts';
 import { retryBudget } from '../retry/retry-core.ts';
-import { resetError, Deferred, refusedError, VirtualPlatform, watch } from '../testing/support.test-support.ts';
+import { Deferred, refusedError, resetError, VirtualPlatform, watch } from '../testing/support.test-support.ts';
 import { type ServiceOptions, service } from './service.ts';
 
 const USERS_URL = 'http://users/';
@@ -15,7 +15,10 @@ const USERS_URL = 'http://users/';
 type ScriptedResponse = number | Error | Response | Promise<Response>;
 
 /** Creates a service whose `fetch` returns the given responses in order, and then repeats the last one. */
-function setUp(responses: readonly ScriptedResponse[], options: (clock: VirtualPlatform) => ServiceOptions = () => ({})) {
+function setUp(
+  responses: readonly ScriptedResponse[],
+  options: (clock: VirtualPlatform) => ServiceOptions = () => ({}),
+) {
   const clock = new VirtualPlatform();
   const requests: { readonly init: RequestInit; readonly atMs: number }[] = [];
   const send = async (_: unknown, init: RequestInit = {}): Promise<Response> => {
@@ -110,7 +113,7 @@ describe('fetch', () => {
     expect(requests).toHaveLength(1);
   });
 
-  test("aborts the hanging body of the last response when the call times out", async () => {
+  test('aborts the hanging body of the last response when the call times out', async () => {
     const clock = new VirtualPlatform();
     const { runtime } = clock;
     let signal: AbortSignal | null | undefined;
@@ -169,7 +172,10 @@ describe('timeouts', () => {
   test('attemptTimeout is derived from timeout, and each can be set or disabled', async () => {
     expect(await measureAttemptTimes({ timeout: '10s' })).toEqual([[0, 4_000, 8_000], 10_000]);
     expect(await measureAttemptTimes({ attemptTimeout: null })).toEqual([[0], 5_000]);
-    expect(await measureAttemptTimes({ timeout: null, attemptTimeout: '1s' })).toEqual([[0, 1_000, 2_000, 3_000], 4_000]);
+    expect(await measureAttemptTimes({ timeout: null, attemptTimeout: '1s' })).toEqual([
+      [0, 1_000, 2_000, 3_000],
+      4_000,
+    ]);
   });
 });
 
@@ -199,9 +205,11 @@ describe('run', () => {
       await clock.advance(60_000);
       return count;
     };
-    expect([await attempts(resetError, { idempotent: true }), await attempts(resetError), await attempts(refusedError)]).toEqual([
-      4, 1, 4,
-    ]);
+    expect([
+      await attempts(resetError, { idempotent: true }),
+      await attempts(resetError),
+      await attempts(refusedError),
+    ]).toEqual([4, 1, 4]);
   });
 
   const stream = () => ({ pipe: () => {}, on: () => {}, destroy: () => {} });

@@ -10,7 +10,7 @@ import {
   type Tracer,
   trace,
 } from '@opentelemetry/api';
-import { type Hold, createHold } from '../base/listeners.ts';
+import { createHold, type Hold } from '../base/listeners.ts';
 import { checkMethods, withDefaults } from '../base/options.ts';
 import { isResilienceError, type Outcome } from '../base/outcome.ts';
 import type { Call, Work } from '../pipeline/call.ts';

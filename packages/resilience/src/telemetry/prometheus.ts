@@ -36,8 +36,8 @@ function addCounters(writer: PrometheusWriter, { name, counters, inFlight, isola
   count('calls', 'Calls that ended, by outcome.', counters.succeeded, { outcome: 'success' });
   count('calls', 'Calls that ended, by outcome.', counters.failed, { outcome: 'failure' });
   count('retries', 'Attempts after the first.', counters.retries);
-  count('timeouts', 'Calls and attempts ended by a time-out.', counters.timeouts);
-  count('hedges', 'Starts of slow work once more.', counters.hedges);
+  count('timeouts', 'Calls and attempts ended by a timeout.', counters.timeouts);
+  count('hedges', 'Hedged attempts started.', counters.hedges);
   count('coalesced', 'Calls that joined another.', counters.coalesced);
   count('degraded', 'Calls answered by a fallback or a stale cache.', counters.degraded);
   for (const [code, value] of Object.entries(counters.refused)) {
@@ -63,7 +63,11 @@ function addPolicy(
     } else if (kind === 'breaker' && field === 'state') {
       for (const each of BREAKER_STATES) {
         const gaugeValue = each === value ? 1 : 0;
-        writer.family('gauge', `${prefix}_state`, '1 for the state that a breaker is in.')({ ...labels, state: each }, gaugeValue);
+        writer.family(
+          'gauge',
+          `${prefix}_state`,
+          '1 for the state that a breaker is in.',
+        )({ ...labels, state: each }, gaugeValue);
       }
     }
   }

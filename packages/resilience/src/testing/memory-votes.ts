@@ -1,4 +1,4 @@
-import { type Hold, createHold } from '../base/listeners.ts';
+import { createHold, type Hold } from '../base/listeners.ts';
 import { checkUsage } from '../base/options.ts';
 import type { BreakerVote, BreakerVotes } from '../breaker/shared-breaker.ts';
 

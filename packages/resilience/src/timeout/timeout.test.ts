@@ -137,7 +137,7 @@ describe('a call that can be cancelled', () => {
   });
 
   test.each([
-    ['a time-out', pipeline('calls', timeout('5s'), retry()), undefined],
+    ['a timeout', pipeline('calls', timeout('5s'), retry()), undefined],
     ['a signal', retry(), { signal }],
   ])('keeps the callers in the stack of an error: %s', async (_, policy, options) => {
     const findUser = async () => {

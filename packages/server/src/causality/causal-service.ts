@@ -105,7 +105,8 @@ export class CausalService {
       // Node emits body events in the connection's async context, so rebind them to this service.
       for (const stream of [request, response] as EventEmitter[]) {
         const emit = stream.emit.bind(stream);
-        stream.emit = (event: string | symbol, ...args: unknown[]) => currentService.run(this, () => emit(event, ...args));
+        stream.emit = (event: string | symbol, ...args: unknown[]) =>
+          currentService.run(this, () => emit(event, ...args));
       }
       currentService.run(this, () => listener(request, response));
     };

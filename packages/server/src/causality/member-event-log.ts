@@ -52,10 +52,10 @@ export class MemberEventLog {
   readonly #file: EventFile;
   readonly #recorder: EventRecorder;
   readonly #peerClocks = new Map<number, VectorClock>();
-  #unwritten: LoggedEvent[] = [];
+  #unwrittenEvents: LoggedEvent[] = [];
   #timer: NodeJS.Timeout | null = null;
   #bytes = 0;
-  #ended = false;
+  #isClosed = false;
   #lastStatus: { role: DriverStatus['role']; commitIndex: number } = { role: 'follower', commitIndex: 0 };
 
   /** Opens the log. Throws if the file cannot be created. */
@@ -65,7 +65,7 @@ export class MemberEventLog {
     this.#options = options;
     this.#protocol = options.protocol ?? protocolOf();
     this.#maxBytes = options.maxBytes ?? MAX_BYTES;
-    this.#recorder = new EventRecorder({ process: name, sink: (event) => this.#unwritten.push(event) });
+    this.#recorder = new EventRecorder({ process: name, sink: (event) => this.#unwrittenEvents.push(event) });
     this.#file = new EventFile(file);
     this.#logLocal(start === 1 ? 'started' : `started again: start ${start} by this log`);
   }
@@ -83,7 +83,7 @@ export class MemberEventLog {
 
   /** Logs a frame from another member. It must be called before the frame is handled. */
   received(from: number, channel: number, frame: Uint8Array): void {
-    if (this.#ended) return;
+    if (this.#isClosed) return;
     if (channel === CHANNELS.clocks) return this.#onClock(from, frame);
     const clock = this.#peerClocks.get(from) ?? null;
     this.#peerClocks.delete(from);
@@ -99,7 +99,7 @@ export class MemberEventLog {
    * Logs changes of role and commit index. It is called after each driver tick, before that tick's messages are sent.
    */
   observe(): void {
-    if (this.#ended) return;
+    if (this.#isClosed) return;
     const { role, term, commitIndex } = this.#options.status();
     const previous = this.#lastStatus;
     this.#lastStatus = { role, commitIndex };
@@ -108,17 +108,17 @@ export class MemberEventLog {
   }
 
   close(): void {
-    if (!this.#ended) this.#end('stopped');
+    if (!this.#isClosed) this.#end('stopped');
   }
 
   #logSend(to: number, channel: number, frame: Uint8Array): Uint8Array | null {
     this.observe();
-    if (this.#ended) return null;
+    if (this.#isClosed) return null;
     const text = `${describeFrame(this.#protocol, channel, frame)} to ${this.#options.nameOf(to)}`;
     const event = this.#record(() => this.#recorder.send(text));
     // Flush first, because the peer's clock will refer to these events even if this process crashes.
     this.#flush();
-    return event === null || this.#ended ? null : encodeVectorClock(event.clock);
+    return event === null || this.#isClosed ? null : encodeVectorClock(event.clock);
   }
 
   #onClock(from: number, frame: Uint8Array): void {
@@ -149,29 +149,29 @@ export class MemberEventLog {
   #flush(): void {
     if (this.#timer !== null) clearTimeout(this.#timer);
     this.#timer = null;
-    const events = this.#unwritten;
-    this.#unwritten = [];
+    const events = this.#unwrittenEvents;
+    this.#unwrittenEvents = [];
     try {
       this.#bytes += this.#file.appendAll(events);
     } catch (error) {
       return this.#fail(error);
     }
-    if (this.#bytes < this.#maxBytes || this.#ended) return;
+    if (this.#bytes < this.#maxBytes || this.#isClosed) return;
     this.#end('the log is full: it ends here');
     this.#options.logger.warn({ maxBytes: this.#maxBytes }, 'event log is full and closed; the member keeps running');
   }
 
   #end(text: string): void {
     this.#logLocal(text);
-    this.#ended = true;
+    this.#isClosed = true;
     this.#flush();
     this.#file.close();
   }
 
   #fail(error: unknown): void {
-    if (this.#ended) return;
-    this.#ended = true;
-    this.#unwritten = [];
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    this.#unwrittenEvents = [];
     this.#file.close();
     this.#options.logger.warn({ err: error }, 'cannot write the event log, so it is closed; the member keeps running');
   }

@@ -52,7 +52,7 @@ import { MembershipClient, toMemberView } from './membership-client.ts';
 import { newDriver } from './new-driver.ts';
 import { newTelemetry } from './new-telemetry.ts';
 import { newTransport } from './new-transport.ts';
-import { repairingError, findNotServingError } from './not-serving.ts';
+import { findNotServingError, repairingError } from './not-serving.ts';
 import { openDisk } from './open-disk.ts';
 import { type HostOptions, type MemberEnvironment } from './options.ts';
 import { QuorumMonitor } from './quorum-monitor.ts';
@@ -146,7 +146,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     this.#driver = newDriver(this.options, {
       directory: disk.identity.directory,
       world: this.#world,
-      awaits: (member) => this.replacement.awaits(this.#transport.reachable().includes(member)),
+      mustWaitForPeer: (member) => this.replacement.awaits(this.#transport.reachable().includes(member)),
       admission: this.admission,
       recovery: this.#recovery,
       hosted: this.#hosted,
@@ -239,7 +239,12 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     const { consensus, eventLog, self, logger } = this.options;
     if (eventLog === undefined) return null;
     const findName = (id: number): string => this.clusterMembers.byId(id)?.name ?? `member ${id}`;
-    const logOptions = { member: self.name, protocol: protocolOf(consensus), nameOf: findName, status: () => this.status() };
+    const logOptions = {
+      member: self.name,
+      protocol: protocolOf(consensus),
+      nameOf: findName,
+      status: () => this.status(),
+    };
     return new MemberEventLog({ ...eventLog, ...logOptions, logger });
   }
 
@@ -308,7 +313,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
 
   /** The same events for internal listeners, which users cannot remove. */
   get notifications(): MemberEvents {
-    return this.#emitter.notifications;
+    return this.#emitter.internalEvents;
   }
 
   get leaderChanges(): number {
@@ -319,7 +324,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   begin(): Promise<void> {
     return this.catchUp.waitAtStartup().then(() => {
       this.#recovery.done(this.status());
-      this.#emitter.begin();
+      this.#emitter.replayLatest();
     });
   }
 
@@ -531,7 +536,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     if (!this.#reads.run(status)) this.#world.schedule();
     this.#eventLog?.observe();
     const isChanged = this.clusterMembers.observe(status.configuration, status.lastIndex > 0);
-    if (isChanged) this.#emitter.membersChanged(() => this.membership.list());
+    if (isChanged) this.#emitter.emitMembersChanged(() => this.membership.list());
     this.#emitter.observe(status);
     this.#statusWaiters.observe(status);
   }

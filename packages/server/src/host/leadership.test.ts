@@ -7,22 +7,22 @@ afterEach(() => {
 });
 
 /** Creates a fake host in which member 1 leads until a transfer has been started `attemptsNeeded` times. */
-function createHost(attemptsNeeded: number): LeadershipHost & { readonly begun: number[] } {
-  const begun: number[] = [];
+function createHost(attemptsNeeded: number): LeadershipHost & { readonly transferTargets: number[] } {
+  const transferTargets: number[] = [];
   const members = [1, 2, 3].map((id) => ({ id, name: `m${id}`, votes: true }));
   const configuration = { members: members.map(({ id }) => ({ id, votes: true, votesNext: true })) };
-  const leader = (): number => (begun.length < attemptsNeeded ? 1 : 2);
+  const leader = (): number => (transferTargets.length < attemptsNeeded ? 1 : 2);
   const status = () =>
     ({ leader: leader(), role: leader() === 1 ? 'leader' : 'follower', configuration }) as unknown as DriverStatus;
   return {
-    begun,
+    transferTargets,
     options: { self: { id: 1, name: 'm1' } },
     clusterMembers: { members } as unknown as LeadershipHost['clusterMembers'],
     status,
     leader: () => members[leader() - 1] ?? null,
     addressesOf: () => null,
     reachable: () => [3, 2],
-    begin: (to) => begun.push(to),
+    begin: (to) => transferTargets.push(to),
     until: async (isOver, { timeoutMs = 0 }) => {
       for (let waitedMs = 0; !isOver(status()); waitedMs += 10) {
         if (waitedMs >= timeoutMs) throw new Error('too late');
@@ -36,9 +36,9 @@ it('a leadership transfer that Raft abandons is retried until it succeeds or tim
   vi.useFakeTimers();
   const eventualSuccess = createHost(3);
   expect(await transferLeadership(eventualSuccess, 'm2', {})).toMatchObject({ name: 'm2' });
-  expect(eventualSuccess.begun).toEqual([2, 2, 2]);
+  expect(eventualSuccess.transferTargets).toEqual([2, 2, 2]);
   const neverSucceeds = createHost(Number.POSITIVE_INFINITY);
   await expect(transferLeadership(neverSucceeds, undefined, { timeoutMs: 1_000 })).rejects.toThrow('too late');
-  expect(neverSucceeds.begun.length).toBeGreaterThan(2);
+  expect(neverSucceeds.transferTargets.length).toBeGreaterThan(2);
   expect(vi.getTimerCount()).toBe(0);
 });

@@ -131,7 +131,11 @@ export class LocalNetwork {
   }
 
   #isConnected(from: number, to: number): boolean {
-    return !this.#disconnectedIds.has(from) && !this.#disconnectedIds.has(to) && this.#sides.get(from) === this.#sides.get(to);
+    return (
+      !this.#disconnectedIds.has(from) &&
+      !this.#disconnectedIds.has(to) &&
+      this.#sides.get(from) === this.#sides.get(to)
+    );
   }
 
   #getKeyPair(name: string): { readonly privateKey: string; readonly publicKey: string } {
@@ -149,7 +153,8 @@ export class LocalNetwork {
     checkArgument(TEXT, name, 'the name of a member', usage);
     const id = this.#idsByName.get(name);
     if (id !== undefined) return id;
-    const known = this.#idsByName.size === 0 ? 'Start it first.' : `Its members are ${[...this.#idsByName.keys()].join(', ')}.`;
+    const known =
+      this.#idsByName.size === 0 ? 'Start it first.' : `Its members are ${[...this.#idsByName.keys()].join(', ')}.`;
     throw new PolderError('UnknownMember', `No member named ${name} was started on this network. ${known}`);
   }
 }

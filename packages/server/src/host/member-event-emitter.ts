@@ -46,7 +46,7 @@ export class MemberEventEmitter {
   /** The emitter for users. Removing all of its listeners does not affect this member's internal listeners. */
   readonly events: MemberEvents = new EventEmitter();
   /** The emitter for internal listeners. */
-  readonly notifications: MemberEvents = new EventEmitter();
+  readonly internalEvents: MemberEvents = new EventEmitter();
   readonly #addressesOf: (id: number) => MemberAddresses | null;
   readonly #revision: () => number;
   /** Number of leader changes since this process started, not counting the loss of a leader. */
@@ -76,7 +76,7 @@ export class MemberEventEmitter {
    * Called just before the caller gets its member. The caller could not subscribe earlier, so the latest event of each
    * type is replayed.
    */
-  begin(): void {
+  replayLatest(): void {
     const { role, term, leader, appliedIndex: index } = this.#lastStatus;
     process.nextTick(() => {
       if (role !== 'follower') this.#emitToUsers('role', () => ({ role, term }));
@@ -85,7 +85,7 @@ export class MemberEventEmitter {
     });
   }
 
-  membersChanged(list: () => readonly MemberView[]): void {
+  emitMembersChanged(list: () => readonly MemberView[]): void {
     this.#emit('members', () => ({ members: list() }));
   }
 
@@ -101,14 +101,14 @@ export class MemberEventEmitter {
   }
 
   #hasListener(name: keyof MemberEventMap): boolean {
-    return this.events.listenerCount(name) > 0 || this.notifications.listenerCount(name) > 0;
+    return this.events.listenerCount(name) > 0 || this.internalEvents.listenerCount(name) > 0;
   }
 
   /** Emits asynchronously, so that no listener runs inside a tick of the member. */
   #emit<Name extends keyof MemberEventMap>(name: Name, createEvent: () => MemberEventMap[Name][0]): void {
     process.nextTick(() => {
-      for (const listener of this.notifications.rawListeners(name))
-        Reflect.apply(listener, this.notifications, [createEvent()]);
+      for (const listener of this.internalEvents.rawListeners(name))
+        Reflect.apply(listener, this.internalEvents, [createEvent()]);
       this.#emitToUsers(name, createEvent);
     });
   }

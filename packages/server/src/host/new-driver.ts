@@ -18,7 +18,7 @@ export interface DriverParts<Result, Query, Answer> {
   readonly directory: number;
   readonly world: World;
   /** Whether a new member waits indefinitely for this peer's response before it bootstraps a cluster. */
-  readonly awaits: (member: number) => boolean;
+  readonly mustWaitForPeer: (member: number) => boolean;
   readonly admission: Admission;
   readonly recovery: Recovery;
   readonly hosted: Hosted<Result, Query, Answer, HostedMachine<Result, Query, Answer>>;
@@ -31,14 +31,22 @@ export function newDriver<Result, Query, Answer>(
   { self, members, timing = {}, join = false, leaseReads = false, consensus, seals, network }: HostOptions,
   parts: DriverParts<Result, Query, Answer>,
 ): AnyDriver<Result, Query, Answer> {
-  const { directory, world, awaits, admission, recovery, hosted, clients, observer } = parts;
+  const { directory, world, mustWaitForPeer, admission, recovery, hosted, clients, observer } = parts;
   const { snapshots = {}, ...sizes } = parts.sizes;
   // A joining member learns from its peers who the members are.
   const initialMembership = {
     members: join ? [] : members.map(({ id }) => id),
     contextOf: initialContextEncoder(members.map(withDefaultAddresses)),
   };
-  const replicaOptions = { member: self.id, directory, leaseReads, timing, snapshots, reaches: awaits, random: new RealRandom() };
+  const replicaOptions = {
+    member: self.id,
+    directory,
+    leaseReads,
+    timing,
+    snapshots,
+    reaches: mustWaitForPeer,
+    random: new RealRandom(),
+  };
   const { machine: stateMachine, durable, timekeeper } = hosted;
   const common = {
     member: self.id,
@@ -56,5 +64,9 @@ export function newDriver<Result, Query, Answer>(
     clients,
     observer,
   };
-  return protocolOf(consensus).newDriver(common, { ...replicaOptions, ...initialMembership, ...recovery.options }, seals);
+  return protocolOf(consensus).newDriver(
+    common,
+    { ...replicaOptions, ...initialMembership, ...recovery.options },
+    seals,
+  );
 }

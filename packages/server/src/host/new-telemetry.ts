@@ -21,7 +21,7 @@ export function newTelemetry(
       const { tcp = null, clusterMembers } = host() ?? {};
       return tcp === null ? [] : (clusterMembers?.peers() ?? []);
     },
-    idOf: (member) => memberId64(cluster, member),
+    getEtcdId: (member) => memberId64(cluster, member),
     logger,
     slowRequestMs: slowRequestMs === null ? Number.POSITIVE_INFINITY : slowRequestMs,
   });

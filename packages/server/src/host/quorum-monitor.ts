@@ -128,7 +128,8 @@ export class QuorumMonitor {
     const leaderlessMs = nowMs - Math.max(this.#lastLeaderMs, this.#silenceStartMs);
     const wasCutOff = this.#isCutOff;
     this.#isCutOff =
-      !this.#isMajorityPresumedAlive(nowMs - this.#electionTimeoutMs) || leaderlessMs > TIMEOUTS_WITHOUT_LEADER * this.#electionTimeoutMs;
+      !this.#isMajorityPresumedAlive(nowMs - this.#electionTimeoutMs) ||
+      leaderlessMs > TIMEOUTS_WITHOUT_LEADER * this.#electionTimeoutMs;
     if (this.#isCutOff && !wasCutOff) {
       const voters = [...new Set(this.#votingSets.flat())];
       const silent = voters.filter((id) => !this.#hasHeardSince(id, nowMs - this.#electionTimeoutMs));

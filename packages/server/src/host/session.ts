@@ -31,7 +31,11 @@ export interface SessionOptions extends CallOptions {
  */
 export type AcceptedDuplicates = 'any' | 'own' | 'none';
 
-type Attempt<Value> = (sequence: number, options: CallOptions, acceptedDuplicates: AcceptedDuplicates) => Promise<Value>;
+type Attempt<Value> = (
+  sequence: number,
+  options: CallOptions,
+  acceptedDuplicates: AcceptedDuplicates,
+) => Promise<Value>;
 
 const DEFAULT_TIMEOUT_MS = 30_000;
 const RETRY_DELAY_MS = 20;

@@ -24,7 +24,7 @@ export interface MemberTelemetryOptions {
   /** The current peers. */
   readonly peers: () => readonly ProbedPeer[];
   /** Returns the 64-bit id that etcd's clients see for a member. */
-  readonly idOf: (member: number) => bigint;
+  readonly getEtcdId: (member: number) => bigint;
   readonly logger: Pick<Logger, 'info' | 'warn' | 'error'>;
   /** Log requests that take longer than this, with the time that each phase took. Default: 500; Infinity: log none. */
   readonly slowRequestMs?: number | undefined;
@@ -122,7 +122,7 @@ export class MemberTelemetry {
     if (transport === null) return;
     const { counters } = transport;
     const traffic = transport.traffic();
-    const formatEtcdId = (member: number): string => this.#options.idOf(member).toString(16);
+    const formatEtcdId = (member: number): string => this.#options.getEtcdId(member).toString(16);
     const seriesByPeer = (label: 'To' | 'From', value: (peer: PeerTraffic) => number) =>
       traffic.map((peer) => [{ [label]: formatEtcdId(peer.peer) }, value(peer)] as const);
     out.counter(
@@ -149,7 +149,7 @@ export class MemberTelemetry {
     out.histogram(
       'etcd_network_peer_round_trip_time_seconds',
       'Time to open a TCP connection to a peer.',
-      this.#probe.seconds.map(([peer, seconds]) => [{ To: formatEtcdId(peer) }, seconds] as const),
+      this.#probe.roundTripHistograms.map(([peer, seconds]) => [{ To: formatEtcdId(peer) }, seconds] as const),
     );
     out.counter('polder_peer_connections_lost_total', 'Connections to peers that broke.', counters.connectionsLost);
     out.counter(

@@ -34,7 +34,7 @@ const SERVER_STREAMS: readonly string[] = [
 /** Counters of one method. */
 export class MethodMetrics {
   readonly type: MethodType;
-  readonly seconds = new Histogram(CALL_SECONDS);
+  readonly durations = new Histogram(CALL_SECONDS);
   readonly endedByCode = new Float64Array(CODES.length);
   started = 0;
   received = 0;
@@ -59,7 +59,7 @@ export class MethodMetrics {
   onEnded(code: number, seconds: number): void {
     const index = code < CODES.length ? code : 2;
     this.endedByCode[index] = (this.endedByCode[index] as number) + 1;
-    this.seconds.observe(seconds);
+    this.durations.observe(seconds);
   }
 }
 
@@ -72,7 +72,7 @@ export class GrpcMetrics {
     this.#methods = new Map([...methods].map(([path, { type }]) => [path, new MethodMetrics(type)]));
   }
 
-  of(path: string): MethodMetrics {
+  forMethod(path: string): MethodMetrics {
     return this.#methods.get(path) ?? this.#unknownMethods;
   }
 
@@ -103,7 +103,7 @@ export class GrpcMetrics {
     out.histogram(
       'grpc_server_handling_seconds',
       'Duration of calls, from their headers to their status.',
-      methods.map(({ labels, method }) => [labels, method.seconds] as const),
+      methods.map(({ labels, method }) => [labels, method.durations] as const),
     );
     const all = [...this.#methods.values(), this.#unknownMethods];
     const sum = (value: (method: MethodMetrics) => number): number =>

@@ -45,7 +45,7 @@ beforeAll(async () => {
 let keyCount = 0;
 
 async function runLoad({ leader: member }: Cluster) {
-  const client = await Client.of(member);
+  const client = await Client.connect(member);
   const first = await scrape(member);
   for (let i = 0; i < PUTS; i++) await client.put(`key ${keyCount++}`, { value: utf8('x'.repeat(2_000)) });
   for (let i = 0; i < 20; i++) await client.get('key 1');
@@ -53,7 +53,9 @@ async function runLoad({ leader: member }: Cluster) {
   // The store is flushed periodically, after the puts were acknowledged.
   const last = await waitFor('the store to be written', async () => {
     const now = await scrape(member);
-    return STORE_METRICS.every((name) => total(getMetric(name, now), name) > total(getMetric(name, first), name)) && now;
+    return (
+      STORE_METRICS.every((name) => total(getMetric(name, now), name) > total(getMetric(name, first), name)) && now
+    );
   });
   const page = (await (await fetch(`${member.clientUrl}/polder/status`)).json()) as StatusPage;
   await client.close();
@@ -74,14 +76,17 @@ const sumSamples = (name: string, labels: Readonly<Record<string, string>> = {})
     .reduce((sum, { value }) => sum + value, 0);
 
 describe('the metrics that etcd’s dashboard and alerts use, after a light load', () => {
-  it.each(DASHBOARD_SERIES.concat(LEGACY_SERIES))('$name is a $type, trend: $moves', ({ name, type, moves, labels }: Series) => {
-    const found = getMetric(name);
-    expect(found.type).toBe(type);
-    expect(found.help).not.toBe('');
-    expect(found.samples.length).toBeGreaterThan(0);
-    for (const label of labels ?? []) expect(found.samples[0]?.labels).toHaveProperty(label);
-    if (moves === 'up') expect(total(found, name)).toBeGreaterThan(total(getMetric(name, before), name));
-  });
+  it.each(DASHBOARD_SERIES.concat(LEGACY_SERIES))(
+    '$name is a $type, trend: $moves',
+    ({ name, type, trend, labels }: Series) => {
+      const found = getMetric(name);
+      expect(found.type).toBe(type);
+      expect(found.help).not.toBe('');
+      expect(found.samples.length).toBeGreaterThan(0);
+      for (const label of labels ?? []) expect(found.samples[0]?.labels).toHaveProperty(label);
+      if (trend === 'up') expect(total(found, name)).toBeGreaterThan(total(getMetric(name, before), name));
+    },
+  );
 });
 
 describe('a member’s metrics', () => {
@@ -94,9 +99,9 @@ describe('a member’s metrics', () => {
     expect(countPuts(after) - countPuts(before)).toBe(PUTS);
     expect(sumSamples('grpc_server_started_total', putLabels)).toBe(countPuts(after));
     expect(sumSamples('grpc_server_msg_received_total', putLabels)).toBe(countPuts(after));
-    expect(sumSamples('etcd_mvcc_put_total') - total(getMetric('etcd_mvcc_put_total', before), 'etcd_mvcc_put_total')).toBe(
-      PUTS,
-    );
+    expect(
+      sumSamples('etcd_mvcc_put_total') - total(getMetric('etcd_mvcc_put_total', before), 'etcd_mvcc_put_total'),
+    ).toBe(PUTS);
     // Each put waited for the previous one, so each had its own sync.
     const syncs = 'etcd_disk_wal_fsync_duration_seconds';
     expect(total(getMetric(syncs), syncs) - total(getMetric(syncs, before), syncs)).toBeGreaterThanOrEqual(PUTS);
@@ -143,7 +148,7 @@ describe('a member’s metrics', () => {
   });
 
   it('a method name that a client made up never appears in the metrics', async () => {
-    const client = await Client.of(leader);
+    const client = await Client.connect(leader);
     await expect(client.call('made.Up/Name', RangeRequest)).rejects.toThrow();
     await client.close();
     const text = await (await fetch(`${leader.clientUrl}/metrics`)).text();

@@ -29,7 +29,7 @@ export class PeerProbe {
   }
 
   /** Histograms of round-trip times, by peer id. */
-  get seconds(): readonly (readonly [number, Histogram])[] {
+  get roundTripHistograms(): readonly (readonly [number, Histogram])[] {
     return [...this.#roundTripHistograms];
   }
 

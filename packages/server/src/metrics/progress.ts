@@ -105,7 +105,9 @@ export class Progress implements DriverObserver<RaftMessage | PaxosMessage> {
 
   #majorityMatchIndex(voters: readonly number[]): number {
     const { member } = this.#options;
-    const matches = voters.map((voter) => (voter === member ? this.#appendedIndex : (this.#matchIndexes.get(voter) ?? 0)));
+    const matches = voters.map((voter) =>
+      voter === member ? this.#appendedIndex : (this.#matchIndexes.get(voter) ?? 0),
+    );
     matches.sort((a, b) => b - a);
     return matches[Math.floor(voters.length / 2)] ?? 0;
   }

@@ -34,7 +34,7 @@ function createMember(slowRequestMs = 500) {
     slowRequestMs,
   });
   const advanceMs = (ms: number): void => void (clock.us += ms * 1_000);
-  return { progress, requests, lines, passMs: advanceMs };
+  return { progress, requests, lines, advanceMs };
 }
 
 const microtasks = (): Promise<void> => Promise.resolve();
@@ -42,7 +42,7 @@ const appended = (matchIndex: number) => ({ type: 'appended', term: 7, round: 1,
 
 describe('the log of slow requests', () => {
   it('shows how long each phase of a proposal took; the sum is the total', async () => {
-    const { progress, requests, lines, passMs: advanceMs } = createMember();
+    const { progress, requests, lines, advanceMs } = createMember();
     requests.asked(1, 'proposal');
     advanceMs(10);
     progress.onProposed(1);
@@ -75,20 +75,20 @@ describe('the log of slow requests', () => {
   });
 
   it('omits requests below the threshold, and all requests if there is no threshold', async () => {
-    const { requests, lines, passMs: advanceMs } = createMember();
+    const { requests, lines, advanceMs } = createMember();
     requests.asked(1, 'proposal');
     advanceMs(499);
     requests.done(1, 1);
     const unlimited = createMember(Number.POSITIVE_INFINITY);
     unlimited.requests.asked(1, 'proposal');
-    unlimited.passMs(60_000);
+    unlimited.advanceMs(60_000);
     unlimited.requests.done(1, 1);
     await microtasks();
     expect(lines.concat(unlimited.lines)).toEqual([]);
   });
 
   it('logs requests that got no response, with the member’s progress', async () => {
-    const { progress, requests, lines, passMs: advanceMs } = createMember();
+    const { progress, requests, lines, advanceMs } = createMember();
     requests.asked(1, 'proposal');
     progress.onProposed(1);
     progress.onAppended(9);
@@ -103,7 +103,7 @@ describe('the log of slow requests', () => {
   });
 
   it('writes at most ten lines per second, and counts the rest', async () => {
-    const { requests, lines, passMs: advanceMs } = createMember();
+    const { requests, lines, advanceMs } = createMember();
     const runSlowReads = async (first: number, count: number): Promise<void> => {
       for (let id = first; id < first + count; id++) requests.asked(id, 'read');
       advanceMs(600);
@@ -120,7 +120,7 @@ describe('the log of slow requests', () => {
 
 describe('the progress of a leader’s log', () => {
   it('counts an entry as replicated once a majority has it, even if the leader’s copy is not durable yet', () => {
-    const { progress, passMs: advanceMs } = createMember();
+    const { progress, advanceMs } = createMember();
     progress.onAppended(5);
     progress.onMessage(2, { type: 'appended', term: 7, round: 1, matchIndex: 3 });
     expect(progress.replicated.position).toBe(3);
@@ -141,7 +141,7 @@ describe('the progress of a leader’s log', () => {
   });
 
   it('does not count an entry as durable if it was replaced while it was written', () => {
-    const { progress, passMs: advanceMs } = createMember();
+    const { progress, advanceMs } = createMember();
     progress.onAppended(5);
     progress.onWriting();
     progress.onAppended(4);
@@ -155,7 +155,7 @@ describe('the progress of a leader’s log', () => {
   });
 
   it('does not count an entry as durable when it replaces a durable entry', () => {
-    const { progress, passMs: advanceMs } = createMember();
+    const { progress, advanceMs } = createMember();
     progress.onAppended(5);
     progress.onWriting();
     advanceMs(1);
@@ -166,7 +166,7 @@ describe('the progress of a leader’s log', () => {
   });
 
   it('counts batches of entries that took over 100 ms to apply', () => {
-    const { progress, passMs: advanceMs } = createMember();
+    const { progress, advanceMs } = createMember();
     for (const ms of [5, 150, 100]) {
       progress.onApplying();
       advanceMs(ms);

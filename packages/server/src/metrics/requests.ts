@@ -109,14 +109,14 @@ export class RequestMetrics {
     const { term, role } = status();
     const isProposal = kind === 'proposal';
     const times = { id, index: isProposal ? index : 0, receivedUs, appliedUs: endedUs, answeredUs };
-    const moments = computePhaseTimes(times, progress);
-    if (span !== null) endProposalSpan(span, { member, index, term, leads: role === 'leader', reason, moments });
+    const phaseTimes = computePhaseTimes(times, progress);
+    if (span !== null) endProposalSpan(span, { member, index, term, isLeader: role === 'leader', reason, phaseTimes });
     if (answeredUs - receivedUs < this.#slowThresholdUs) return;
     this.#slowLog.write({
       kind,
       outcome: reason ?? 'done',
       totalMs: (answeredUs - receivedUs) / 1_000,
-      ...(isProposal ? { partsMs: computePhaseDurations(moments) } : {}),
+      ...(isProposal ? { partsMs: computePhaseDurations(phaseTimes) } : {}),
       ...(index > 0 ? { index } : {}),
       term,
       role,

@@ -63,7 +63,7 @@ function tracePut(
     async ({ leader, followers }) => {
       const exporter = registerSdk();
       const member = at === 'leader' ? leader : followers[0];
-      const client = await Client.of(member);
+      const client = await Client.connect(member);
       await client.withMetadata(metadata).put('key');
       await client.close();
       const span = await waitForSpan(exporter);

@@ -74,11 +74,11 @@ export interface ProposalEnd {
   readonly member: string;
   readonly index: number;
   readonly term: number;
-  readonly leads: boolean;
+  readonly isLeader: boolean;
   /** Why the proposal failed, or null if it was applied. */
   readonly reason: string | null;
   /** Phases in order, from `received` to `answered`. */
-  readonly moments: readonly PhaseTime[];
+  readonly phaseTimes: readonly PhaseTime[];
 }
 
 /**
@@ -86,15 +86,15 @@ export interface ProposalEnd {
  * clock.
  */
 export function endProposalSpan({ span, startMs }: ProposalSpan, end: ProposalEnd): void {
-  const { member, index, term, leads, reason, moments } = end;
-  const receivedUs = moments[0]?.timeUs ?? 0;
+  const { member, index, term, isLeader, reason, phaseTimes } = end;
+  const receivedUs = phaseTimes[0]?.timeUs ?? 0;
   const toWallMs = (timeUs: number): number => startMs + (timeUs - receivedUs) / 1_000;
-  span.setAttributes({ 'polder.member': member, 'polder.leads': leads, 'polder.term': term });
+  span.setAttributes({ 'polder.member': member, 'polder.leads': isLeader, 'polder.term': term });
   if (index > 0) span.setAttribute('polder.index', index);
-  for (const { phase, timeUs } of moments) span.addEvent(phase, undefined, toWallMs(timeUs));
+  for (const { phase, timeUs } of phaseTimes) span.addEvent(phase, undefined, toWallMs(timeUs));
   if (reason !== null) {
     span.setAttribute('error.type', reason);
     span.setStatus({ code: ERROR });
   }
-  span.end(toWallMs(moments.at(-1)?.timeUs ?? receivedUs));
+  span.end(toWallMs(phaseTimes.at(-1)?.timeUs ?? receivedUs));
 }

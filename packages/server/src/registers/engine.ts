@@ -126,7 +126,7 @@ export class RegistersEngine {
   }
 
   /** Switches the registers to a new membership epoch. */
-  move(membership: Membership): void {
+  changeMembership(membership: Membership): void {
     this.#host.move(membership);
     this.#world.schedule();
   }

@@ -17,38 +17,34 @@ function createLeader({ members, voters, voting }: Record<'members' | 'voters' |
     1,
     {
       status: () => ({ phase: 'running', membership: machine.registers, voting }) as never,
-      move() {},
+      changeMembership() {},
       open() {},
-      leave() {},
+      close() {},
     },
   );
   onTestFinished(() => follower.stop());
   follower.check();
-  return { following: follower, machine, submit };
+  return { follower, machine, submit };
 }
 
 describe('while the registers have fewer voters than the cluster', () => {
   it('no live voter is removed, so that the registers keep a live majority', () => {
-    const { following: follower, machine } = createLeader({ members: [1, 2, 3, 4], voters: [1, 2], voting: [1, 2] });
+    const { follower, machine } = createLeader({ members: [1, 2, 3, 4], voters: [1, 2], voting: [1, 2] });
     vi.advanceTimersByTime(10_000);
-    expect(follower.whyRemovalMustWait([1, 3, 4])).toContain('Nobody was removed yet');
+    expect(follower.findRemovalBlocker([1, 3, 4])).toContain('Nobody was removed yet');
     machine.registers = { ...machine.registers, epoch: 3, voters: [1, 2, 3, 4] };
-    expect(follower.whyRemovalMustWait([1, 2, 3])).toBeNull();
+    expect(follower.findRemovalBlocker([1, 2, 3])).toBeNull();
   });
 
   it('an unresponsive voter can be removed', () => {
-    const { following: follower } = createLeader({ members: [1, 2, 3], voters: [1, 2], voting: [1] });
-    expect(follower.whyRemovalMustWait([1, 3])).toContain('Nobody was removed yet');
+    const { follower } = createLeader({ members: [1, 2, 3], voters: [1, 2], voting: [1] });
+    expect(follower.findRemovalBlocker([1, 3])).toContain('Nobody was removed yet');
     vi.advanceTimersByTime(3_000);
-    expect(follower.whyRemovalMustWait([1, 3])).toBeNull();
+    expect(follower.findRemovalBlocker([1, 3])).toBeNull();
   });
 
   it('the leader proposes once per epoch, and again as soon as the next epoch begins', () => {
-    const {
-      following: follower,
-      machine,
-      submit,
-    } = createLeader({ members: [1, 2, 3, 4], voters: [1, 2], voting: [1, 2] });
+    const { follower, machine, submit } = createLeader({ members: [1, 2, 3, 4], voters: [1, 2], voting: [1, 2] });
     follower.check();
     expect(submit).toHaveBeenCalledTimes(1);
     machine.registers = { ...machine.registers, epoch: 2, voters: [1, 2, 3] };

@@ -35,11 +35,11 @@ export interface FollowedCluster {
 export interface LocalRegisters {
   /** Returns the status, or null if the registers are not running. */
   status(): HostStatus | null;
-  move(membership: Membership): void;
+  changeMembership(membership: Membership): void;
   /** Starts the registers if they are not running yet. */
   open(first: readonly number[]): void;
   /** Closes the registers if they are running. */
-  leave(): void;
+  close(): void;
 }
 
 export class MembershipFollower {
@@ -76,7 +76,7 @@ export class MembershipFollower {
     this.#configuration = configuration;
     this.#agreedMembership = agreed;
     if (this.#isInSync) return;
-    if (configuration.members.length === 0) this.#registers.leave();
+    if (configuration.members.length === 0) this.#registers.close();
     if (agreed?.members.includes(this.#member) === true) this.#registers.open(agreed.first);
     const status = this.#registers.status();
     if (status !== null) this.#isInSync = this.#follow(status);
@@ -86,7 +86,7 @@ export class MembershipFollower {
   #follow({ membership, voting }: HostStatus): boolean {
     const [agreed, configuration] = [this.#agreedMembership, this.#cluster.status().configuration];
     if (agreed !== null && agreed.epoch > membership.epoch) {
-      if (agreed.members.includes(this.#member)) this.#registers.move(agreed);
+      if (agreed.members.includes(this.#member)) this.#registers.changeMembership(agreed);
       return false;
     }
     const next = nextMembership(membership, configuration);
@@ -114,7 +114,7 @@ export class MembershipFollower {
    * Returns why the cluster must not shrink to these members yet, or null if it may. If members were removed faster
    * than the registers can follow, writes that a quorum had acknowledged could be lost with them.
    */
-  whyRemovalMustWait(members: readonly number[]): string | null {
+  findRemovalBlocker(members: readonly number[]): string | null {
     this.check();
     const status = this.#registers.status();
     const hasTimedOut = performance.now() >= this.#lastChangeMs + MAX_WAIT_MS;

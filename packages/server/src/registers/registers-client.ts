@@ -180,7 +180,10 @@ export class RegistersClient {
     checkArgument(TEXT, prefix, 'prefix');
     checkArgument(RANGE_OPTIONS, options, 'options');
     const { limit = DEFAULT_LIMIT } = options;
-    const response = await this.#send({ type: 'range', prefix, limit, ...parseRequestOptions(options) }, options.signal);
+    const response = await this.#send(
+      { type: 'range', prefix, limit, ...parseRequestOptions(options) },
+      options.signal,
+    );
     assert(response.type === 'range', 'a range is answered as one');
     const { type: _, entries, ...rest } = response;
     return { ...rest, entries: entries.map(({ key, value, tag }) => ({ key, value, tag: formatTag(tag) })) };

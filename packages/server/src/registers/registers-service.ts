@@ -77,9 +77,9 @@ export class RegistersService {
     this.#network = memberHost.openChannel(CHANNELS.registers, (...received) => this.#engine?.receive(...received));
     this.#follower = new MembershipFollower(memberHost, memberHost.options.self.id, {
       status: () => this.status(),
-      move: (membership) => this.#engine?.move(membership),
+      changeMembership: (membership) => this.#engine?.changeMembership(membership),
       open: (first) => void this.#open(first),
-      leave: () => void this.#leave(),
+      close: () => void this.#leave(),
     });
   }
 
@@ -136,7 +136,7 @@ export class RegistersService {
 
   /** Returns why the cluster must not shrink to these members yet, or null if it may. */
   whyRemovalMustWait(members: readonly number[]): string | null {
-    return this.#follower.whyRemovalMustWait(members);
+    return this.#follower.findRemovalBlocker(members);
   }
 
   /**
@@ -258,7 +258,8 @@ export class RegistersService {
     this.#failure = error;
     this.#memberHost.options.logger.error({ err: error }, 'the registers have failed; the replicated store continues');
     // Fail the requests that the engine can no longer complete.
-    for (const { request, reject } of this.#pendingRequests.values()) reject(this.#rejectionError(request, 'Failed', true));
+    for (const { request, reject } of this.#pendingRequests.values())
+      reject(this.#rejectionError(request, 'Failed', true));
     this.#pendingRequests.clear();
     void this.#engine?.stop();
   }

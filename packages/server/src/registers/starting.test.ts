@@ -33,7 +33,10 @@ describe('a member of a new cluster', () => {
         registers.read('read', STRONG),
         registers.range('range', STRONG),
       ]);
-      await expect(registers.read('k', SHORT_TIMEOUT)).rejects.toMatchObject({ code: 'NotJoined', outcome: 'notApplied' });
+      await expect(registers.read('k', SHORT_TIMEOUT)).rejects.toMatchObject({
+        code: 'NotJoined',
+        outcome: 'notApplied',
+      });
       await Promise.all([start('b', { consensus }), start('c', { consensus })]);
       expect((await responses).map(({ level }) => level)).toEqual(Array.from({ length: 5 }, () => 'strong'));
     },

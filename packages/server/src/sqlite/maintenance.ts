@@ -41,7 +41,7 @@ export class Maintenance {
     this.#writes.tick();
     const { machine } = this.#member;
     if (machine === null) return;
-    if (machine.legacy !== null && machine.unconverted === null) {
+    if (machine.legacy !== null && machine.unconvertedDatabase === null) {
       this.#start('retirement', () => retireLegacyDatabase(this.#member, machine));
     }
     this.#start('upgrade', () => this.#upgrade(machine));
@@ -81,7 +81,7 @@ export class Maintenance {
   #scrub(machine: SqliteMachine): void {
     if (!machine.mayApply) return;
     const { replica, shadow } = machine;
-    const first = this.#scrubbedSlices++ * replica.slicePages + 1;
+    const first = this.#scrubbedSlices++ * replica.pagesPerSlice + 1;
     if (first > replica.pageCount) {
       if (this.#scrubbedSlices >= SCRUB_TICKS) this.#scrubbedSlices = 0;
       return;
@@ -120,8 +120,8 @@ export class Maintenance {
       )
         return;
       host.submit(encodeRaise(PAGES_VERSION));
-    } else if (machine.unconverted?.hasDiverged === true) await host.transferLeadership();
-    else if (machine.unconverted !== null) {
+    } else if (machine.unconvertedDatabase?.hasDiverged === true) await host.transferLeadership();
+    else if (machine.unconvertedDatabase !== null) {
       await Rewriter.use(member, this.#writes.lock, { timeoutMs: LONG_TIMEOUT_MS }, (rewriter) =>
         rewriter.perform(CONVERSION),
       );

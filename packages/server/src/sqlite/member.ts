@@ -95,7 +95,7 @@ export class SqliteMember {
   }
 
   /** Polls `find`, and resolves with its first result other than null or false. Throws the signal's reason on abort. */
-  async until<Value>(find: () => Value | null | false, signal: AbortSignal): Promise<Value> {
+  async waitUntil<Value>(find: () => Value | null | false, signal: AbortSignal): Promise<Value> {
     for (;;) {
       signal.throwIfAborted();
       const found = find();

@@ -146,7 +146,7 @@ describe('reads', () => {
 });
 
 describe('queries', () => {
-  it("consecutive queries succeed, and errors keep SQLite’s codes", async () => {
+  it('consecutive queries succeed, and errors keep SQLite’s codes', async () => {
     const db = await startSingleMember();
     for (const n of [1, 2, 3]) expect(await db.query('select ? as n', [n])).toEqual([{ n }]);
     await expect(db.query('select * from nowhere')).rejects.toMatchObject({ code: 'ERR_SQLITE_ERROR', errcode: 1 });

@@ -335,7 +335,11 @@ export async function replicatedSqlite(
   // Batches that are applied during the start belong to earlier incarnations.
   const listener: MachineListener = { onBatch: () => undefined, onDamage: () => undefined };
   const fixedOptions = { stateName: STATE_NAME, version: PAGES_VERSION, codecs: { command: BYTES } };
-  const machineOptions = { ...options, ...fixedOptions, stateMachine: () => new SqliteMachine(listener) } as MachineOptions;
+  const machineOptions = {
+    ...options,
+    ...fixedOptions,
+    stateMachine: () => new SqliteMachine(listener),
+  } as MachineOptions;
   const hosted = await hostOnDisk(machineOptions, environment, { isSelfChecking: true });
   const database = new ReplicatedSqlite(hosted, listener);
   await hosted.host.begin();

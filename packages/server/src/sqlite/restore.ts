@@ -90,7 +90,8 @@ async function checkSize(file: string): Promise<void> {
     if (size === 0) throw damagedDatabaseError(file, 'it is empty');
     const { buffer: header } = await handle.read(Buffer.alloc(PAGE_SIZE_AT + 2), 0, PAGE_SIZE_AT + 2, 0);
     const stored = header.readUInt16BE(PAGE_SIZE_AT);
-    if (size % (stored === 1 ? 65_536 : stored) !== 0) throw damagedDatabaseError(file, 'it does not end with a whole page');
+    if (size % (stored === 1 ? 65_536 : stored) !== 0)
+      throw damagedDatabaseError(file, 'it does not end with a whole page');
   } finally {
     await handle.close();
   }

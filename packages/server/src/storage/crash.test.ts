@@ -116,7 +116,11 @@ class Client {
   }
 
   async put(key: string, shouldRetry: () => boolean): Promise<boolean> {
-    const request = PutRequest.encode({ ...PutRequest.decode(new Uint8Array(0)), key: utf8(key), value: expectedValue(key) });
+    const request = PutRequest.encode({
+      ...PutRequest.decode(new Uint8Array(0)),
+      key: utf8(key),
+      value: expectedValue(key),
+    });
     return (await this.#call('/etcdserverpb.KV/Put', request.finish(), shouldRetry)) !== null;
   }
 

@@ -65,7 +65,7 @@ function enabledAuth(): KvStateMachine['auth'] {
 const WRITES: Record<string, (directory: string) => unknown> = {
   'a new data directory with new parents': async (directory) =>
     (await FileDisk.open(join(directory, 'new', 'data'), OWNER)).close(),
-  'the stored users': (directory) => new AuthCache(directory).keep(enabledAuth()),
+  'the stored users': (directory) => new AuthCache(directory).save(enabledAuth()),
   'a backup of a state machine': (directory) => counter.backup(join(directory, 'backup')),
   'a restored state machine': (directory) =>
     restoreReplicated({ file: backups.counter, dataDirectory: join(directory, 'data') }),

@@ -32,5 +32,6 @@ export function verifyLink(view: ReadView, tableName: string, level: Uint8Array,
     keys += count === null ? 1 : decodeCount(count ?? new Uint8Array(0));
   }
   if (keys !== expected) throw corruptStore(view.path, 'the link of a long key has a wrong count');
-  if (entries >= LARGE_LEVEL_ENTRIES && verifiedLinks.size < MAX_REMEMBERED) verifiedLinksByView.set(view, verifiedLinks.add(name));
+  if (entries >= LARGE_LEVEL_ENTRIES && verifiedLinks.size < MAX_REMEMBERED)
+    verifiedLinksByView.set(view, verifiedLinks.add(name));
 }

@@ -74,7 +74,7 @@ class TestEngine {
   }
 
   /** Starts a commit, or finishes the current one. */
-  async around(): Promise<void> {
+  async toggleCommit(): Promise<void> {
     if ((await this.end()) === null) this.begin();
   }
 
@@ -92,7 +92,7 @@ describe('an overlay over LMDB', () => {
     await fc.assert(
       fc.asyncProperty(numbers, async (list) => {
         const subject = await TestEngine.open(join(directory, `store-${runs++}`));
-        for (const _ of checkOrderedStore(subject.store, list)) await subject.around();
+        for (const _ of checkOrderedStore(subject.store, list)) await subject.toggleCommit();
         await subject.close();
       }),
       { numRuns: 60 },

@@ -13,11 +13,11 @@ import { realFileSystem } from './disk/file-system.ts';
 import { syncDirectory } from './disk/sync-directory.ts';
 import {
   checkSpaceToCopy,
+  isNearlyFull,
+  stateReplacedError,
   translateCommitError,
   translateCopyError,
-  isNearlyFull,
   translateOpenError,
-  stateReplacedError,
 } from './lmdb-errors.ts';
 import { LmdbFile, META, STATE_KEY, treeTableNames } from './lmdb-file.ts';
 import { LmdbTree, type TreeSize } from './lmdb-tree.ts';
@@ -196,7 +196,7 @@ export class LmdbEngine implements Engine {
       return;
     }
     this.memory.rewind();
-    this.#olderViews = [...this.#olderViews.filter((view) => !view.ended), this.#view];
+    this.#olderViews = [...this.#olderViews.filter((view) => !view.hasEnded), this.#view];
     this.#view.release();
     this.#view = this.#newView();
     this.#state = this.#readState();
@@ -224,10 +224,10 @@ export class LmdbEngine implements Engine {
       const copy = new StoreCopy(path, trees);
       // The copy must see every write of a transaction, so it starts between two transactions.
       await this.#betweenCommits(async () => void (this.#copy = copy));
-      while (!copy.hasPassed(this.#tableNames)) await this.#copyRound(copy, signal);
+      while (!copy.isFirstPassComplete(this.#tableNames)) await this.#copyRound(copy, signal);
       await this.#betweenCommits(async () => {
         do await this.#copyRound(copy, signal);
-        while (!copy.hasPassed(this.#tableNames));
+        while (!copy.isFirstPassComplete(this.#tableNames));
         await this.#replaceFile(copy.file);
       });
       return { beforeBytes, afterBytes: this.sizeBytes };
@@ -276,7 +276,7 @@ export class LmdbEngine implements Engine {
    */
   async #replaceFile(file: LmdbFile): Promise<void> {
     const { path } = this.#options;
-    const mismatched = this.#tableNames.find((name) => file.entriesOf(name) !== this.#file.entriesOf(name));
+    const mismatched = this.#tableNames.find((name) => file.countEntries(name) !== this.#file.countEntries(name));
     if (mismatched !== undefined)
       throw corruptStore(path, `the table "${mismatched}" does not have the recorded number of entries`);
     await rename(defragPath(path), path);
@@ -295,7 +295,7 @@ export class LmdbEngine implements Engine {
 
   #closeRetiredFiles(): void {
     if (this.#retiredFiles.length === 0) return;
-    const isInUse = (file: LmdbFile): boolean => this.#olderViews.some((view) => !view.ended && view.file === file);
+    const isInUse = (file: LmdbFile): boolean => this.#olderViews.some((view) => !view.hasEnded && view.file === file);
     const unused = this.#retiredFiles.filter((file) => !isInUse(file));
     this.#retiredFiles = this.#retiredFiles.filter(isInUse);
     this.#backgroundWork = Promise.allSettled([this.#backgroundWork, ...unused.map((file) => file.root.close())]);
@@ -318,8 +318,8 @@ export class LmdbEngine implements Engine {
 
   async #beginPageCheck(): Promise<void> {
     const file = await openFile(this.#options.path, 'r');
-    const view = this.#view.share();
-    const checked = this.#pageCheck.inBackground(file, this.#closing.signal).catch((error: unknown) => {
+    const view = this.#view.retain();
+    const checked = this.#pageCheck.verifyInBackground(file, this.#closing.signal).catch((error: unknown) => {
       if (isCorruptStore(error)) this.#damage ??= error;
     });
     this.#backgroundWork = Promise.allSettled([checked.then(() => view.release()).then(() => file.close())]);
@@ -359,7 +359,7 @@ export class LmdbEngine implements Engine {
     try {
       const bytes = this.#file.table(META).get(STATE_KEY, this.#view.options);
       const state = bytes === undefined ? NO_STATE : decodeState(bytes);
-      if (!this.#file.matches(state, trees))
+      if (!this.#file.matchesState(state, trees))
         this.#damage ??= corruptStore(path, 'its tables do not have the recorded number of keys');
       return state;
     } catch (cause) {

@@ -6,7 +6,14 @@ import { FILE_MODE } from './disk/file-system.ts';
 import { BYTE_ENCODERS } from './lmdb-bytes.ts';
 import { FOREIGN_STORE_ADVICE } from './lmdb-errors.ts';
 import { LmdbWriter, QUEUE_OPTIONS } from './lmdb-writer.ts';
-import { checkOwner, differInOneBit, encodeOwner, encodeTableName, isNameAmong, type StoreState } from './store-state.ts';
+import {
+  checkOwner,
+  differInOneBit,
+  encodeOwner,
+  encodeTableName,
+  isNameAmong,
+  type StoreState,
+} from './store-state.ts';
 
 export type Table = Database<Uint8Array, Uint8Array>;
 
@@ -89,7 +96,8 @@ export class LmdbFile {
     // Opening a table ends LMDB's current read transaction, even if it is in use. Reset first, so that the transaction
     // of an open view is no longer the current one.
     this.root.resetReadTxn();
-    const openTable = (name: string) => [name, this.root.openDB<Uint8Array, Uint8Array>(name, { ...BYTE_ENCODERS })] as const;
+    const openTable = (name: string) =>
+      [name, this.root.openDB<Uint8Array, Uint8Array>(name, { ...BYTE_ENCODERS })] as const;
     for (const [name, table] of this.root.transactionSync(() => missing.map(openTable))) this.tables.set(name, table);
   }
 
@@ -97,7 +105,7 @@ export class LmdbFile {
     return defined(this.tables.get(name), 'the table is open');
   }
 
-  entriesOf(name: string): number {
+  countEntries(name: string): number {
     return (this.tables.get(name)?.getStats() as TableStats | undefined)?.entryCount ?? 0;
   }
 
@@ -105,14 +113,16 @@ export class LmdbFile {
    * Whether LMDB's entry counts match the stored state. They differ if the state is corrupt, or if a write failed to
    * find an existing key.
    */
-  matches({ record, sizes }: StoreState, trees: readonly string[]): boolean {
-    if (this.entriesOf(META) !== (record === null ? 1 : 2)) return false;
+  matchesState({ record, sizes }: StoreState, trees: readonly string[]): boolean {
+    if (this.countEntries(META) !== (record === null ? 1 : 2)) return false;
     if ([...sizes.keys()].some((tree) => !trees.includes(tree))) return false;
     return trees.every((tree) => {
       const { keys, longKeys } = sizes.get(tree) ?? { keys: 0, longKeys: 0 };
-      const [topLevelEntries = 0, longKeyEntries = 0] = treeTableNames(tree).map((name) => this.entriesOf(name));
+      const [topLevelEntries = 0, longKeyEntries = 0] = treeTableNames(tree).map((name) => this.countEntries(name));
       const links = topLevelEntries - (keys - longKeys);
-      return longKeys === 0 ? links === 0 && longKeyEntries === 0 : links > 0 && links <= longKeys && longKeyEntries >= longKeys;
+      return longKeys === 0
+        ? links === 0 && longKeyEntries === 0
+        : links > 0 && links <= longKeys && longKeyEntries >= longKeys;
     });
   }
 

@@ -78,7 +78,10 @@ class PageVerifier {
     this.#meta = this.#newestMeta(first, this.#readPadded(this.#pageSize));
     this.#lastPage = readU64(this.#meta, META.lastPage);
     this.#txn = readU64(this.#meta, META.txn);
-    this.#assertPageValid(this.#lastPage >= 1 && this.#lastPage * this.#pageSize <= this.#fileBytes + MAX_UNWRITTEN_BYTES, 0);
+    this.#assertPageValid(
+      this.#lastPage >= 1 && this.#lastPage * this.#pageSize <= this.#fileBytes + MAX_UNWRITTEN_BYTES,
+      0,
+    );
     this.#usedPages = new Uint8Array((this.#lastPage >>> 3) + 1);
   }
 
@@ -107,7 +110,8 @@ class PageVerifier {
       throw new PolderError('UnknownFormat', `${this.#path} was written by another version of LMDB. Use that version.`);
     }
     for (const [page, meta] of [first, second].entries()) {
-      const isMeta = hasMagic(meta) && meta.readUInt16LE(PAGE.flags) === PAGE_TYPE.meta && readVersion(meta) === VERSION;
+      const isMeta =
+        hasMagic(meta) && meta.readUInt16LE(PAGE.flags) === PAGE_TYPE.meta && readVersion(meta) === VERSION;
       const hasSizes = meta.readUInt32LE(META.free) === this.#pageSize && readU64(meta, META.mapSize) <= MAX_MAP_BYTES;
       this.#assertPageValid(isMeta && hasSizes, page);
     }
@@ -219,7 +223,8 @@ class PageVerifier {
     for (let i = 1, length = readU64(list, 0); i <= length; i++) {
       const entry = Number(list.readBigInt64LE(8 * i));
       if (entry > 0 && (entry < META_PAGES || entry + pages - 1 > this.#lastPage)) throw invalidListError();
-      for (let page = entry; entry > 0 && page < entry + pages; page++) if (this.#isUsed(page)) throw invalidListError();
+      for (let page = entry; entry > 0 && page < entry + pages; page++)
+        if (this.#isUsed(page)) throw invalidListError();
       pages = entry < 0 ? -entry : 1;
     }
   }

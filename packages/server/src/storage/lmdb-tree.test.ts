@@ -3,7 +3,7 @@ import { compareBytes, type DiskResult } from '@polder/core';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, onTestFinished, test } from 'vitest';
 import { LmdbEngine } from './lmdb-engine.ts';
-import { LINK_BYTES, hashChildLevel, TOP_LEVEL } from './long-keys.ts';
+import { hashChildLevel, LINK_BYTES, TOP_LEVEL } from './long-keys.ts';
 
 const EMPTY = new Uint8Array(0);
 const SHORT_KEYS = [[0], [1], [1, 0], [1, 1], [2], [255], [255, 255]].map((bytes) => Uint8Array.from(bytes));
@@ -47,7 +47,9 @@ test.each([
   const indexOfKey = (key: Uint8Array | null) => key && keys.findIndex((each) => compareBytes(each, key) === 0);
   for (const [fromAt, from] of [EMPTY, ...bounds].entries()) {
     for (const [toAt, to] of [...bounds, null].entries()) {
-      const keysInRange = keys.filter((key) => compareBytes(from, key) <= 0 && (to === null || compareBytes(key, to) < 0));
+      const keysInRange = keys.filter(
+        (key) => compareBytes(from, key) <= 0 && (to === null || compareBytes(key, to) < 0),
+      );
       const backward: Uint8Array[] = [];
       tree.scanBackward(from, to, (key) => backward.push(Uint8Array.from(key)) > 0);
       const skipped = [0, 1, 3].map((count) => indexOfKey(tree.skip(from, to, count)));

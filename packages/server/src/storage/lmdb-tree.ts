@@ -3,7 +3,15 @@ import { corruptStore, type Tree, type Visit } from '@polder/core/kv';
 import { verifyLink } from './link-counts.ts';
 import { translateReadError } from './lmdb-errors.ts';
 import { type Table, treeTableNames } from './lmdb-file.ts';
-import { afterLevel, boundInChildLevel, LINK_BYTES, hashChildLevel, locateKey, TOP_LEVEL, withLevel } from './long-keys.ts';
+import {
+  afterLevel,
+  boundInChildLevel,
+  hashChildLevel,
+  LINK_BYTES,
+  locateKey,
+  TOP_LEVEL,
+  withLevel,
+} from './long-keys.ts';
 import type { ReadView } from './read-view.ts';
 
 export interface TreeSize {
@@ -41,7 +49,7 @@ export class LmdbTree implements Tree {
   constructor(name: string, view: ReadView, size: TreeSize) {
     this.#name = name;
     this.#tables = treeTableNames(name);
-    this.#view = view.share();
+    this.#view = view.retain();
     this.#size = size;
   }
 

@@ -49,7 +49,8 @@ export class PageCheck {
     try {
       file = await open(this.#path, 'r');
     } catch (error) {
-      if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return checkSpaceForNewStore(this.#path);
+      if (error instanceof Error && 'code' in error && error.code === 'ENOENT')
+        return checkSpaceForNewStore(this.#path);
       throw error;
     }
     try {
@@ -71,7 +72,7 @@ export class PageCheck {
    * Verifies all pages in the background. The caller must hold a read transaction until the promise settles, and must
    * not start a write before the call returns. Throws `CorruptStore`.
    */
-  async inBackground(file: FileHandle, signal: AbortSignal): Promise<void> {
+  async verifyInBackground(file: FileHandle, signal: AbortSignal): Promise<void> {
     const steps = verifyPages(this.#path, file.fd, 'all');
     await runSteps(steps, () => setTimeout(STEP_MS, undefined, { signal, ref: false }));
     this.#isPending = false;

@@ -42,7 +42,7 @@ export class ReadView {
     transaction.done();
   }
 
-  share(): ReadView {
+  retain(): ReadView {
     assert(!this.#ended, 'a view that has ended is not read');
     this.#refCount++;
     return this;
@@ -61,7 +61,7 @@ export class ReadView {
     this.#onEnd();
   }
 
-  get ended(): boolean {
+  get hasEnded(): boolean {
     return this.#ended;
   }
 }

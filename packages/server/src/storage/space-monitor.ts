@@ -104,16 +104,16 @@ export class SpaceMonitor {
   }
 
   get isFull(): boolean {
-    return this.whyFull !== null;
+    return this.fullReason !== null;
   }
 
   /** Why writes are rejected and what to do about it, or null. */
-  get whyFull(): string | null {
-    return this.shortage ?? (this.#options.isAlarmed?.() === true ? ALARM_REASON : null);
+  get fullReason(): string | null {
+    return this.shortageReason ?? (this.#options.isAlarmed?.() === true ? ALARM_REASON : null);
   }
 
-  /** Like `whyFull`, but ignoring an alarm that a client raised. */
-  get shortage(): string | null {
+  /** Like `fullReason`, but ignoring an alarm that a client raised. */
+  get shortageReason(): string | null {
     const { usedBytes, quotaBytes, storeIsFull } = this.#options;
     if (this.#isDiskLow) return DISK_FULL_REASON;
     if (storeIsFull()) return STORE_FULL_REASON;
@@ -123,7 +123,7 @@ export class SpaceMonitor {
   #report(): void {
     const { onFull, usedBytes, quotaBytes } = this.#options;
     // A full disk is reported through `onDisk` instead.
-    const why = this.#isDiskLow ? this.#reportedReason : this.whyFull;
+    const why = this.#isDiskLow ? this.#reportedReason : this.fullReason;
     if (why === this.#reportedReason) return;
     const wasQuota = this.#reportedReason === quotaReachedReason(quotaBytes);
     if (why === null && wasQuota && usedBytes() >= quotaBytes * QUOTA_RESUME_FRACTION) return;

@@ -52,7 +52,7 @@ export class StoreCopy {
   }
 
   /** Whether the first pass over all tables is complete, so that only later changes remain to be copied. */
-  hasPassed(tables: readonly string[]): boolean {
+  isFirstPassComplete(tables: readonly string[]): boolean {
     return tables.every((table) => this.#cursors.get(table) === null);
   }
 
@@ -63,7 +63,7 @@ export class StoreCopy {
   async copyRound(view: ReadView, tables: readonly string[]): Promise<void> {
     const changed = this.#changedEntries;
     this.#changedEntries = [];
-    view.share();
+    view.retain();
     try {
       await checkSpaceToCopy(this.#path, ROUND_BYTES);
       this.file.openTables(tables);
@@ -83,7 +83,8 @@ export class StoreCopy {
     }
     let remainingBytes = ROUND_BYTES;
     for (const name of tables) {
-      if (remainingBytes > 0 && this.#cursors.get(name) !== null) remainingBytes = yield* this.#append(view, name, remainingBytes);
+      if (remainingBytes > 0 && this.#cursors.get(name) !== null)
+        remainingBytes = yield* this.#append(view, name, remainingBytes);
     }
   }
 

@@ -55,7 +55,9 @@ function isDamagedOwner(stored: Uint8Array, expected: Uint8Array): boolean {
 
 export function differInOneBit(a: Uint8Array, b: Uint8Array): boolean {
   if (a.length !== b.length) return false;
-  const [firstDifference = 0, ...otherDifferences] = a.map((byte, i) => byte ^ (b[i] as number)).filter((bits) => bits !== 0);
+  const [firstDifference = 0, ...otherDifferences] = a
+    .map((byte, i) => byte ^ (b[i] as number))
+    .filter((bits) => bits !== 0);
   return firstDifference !== 0 && (firstDifference & (firstDifference - 1)) === 0 && otherDifferences.length === 0;
 }
 

@@ -30,9 +30,9 @@ import type { ClientLimits } from './limits.ts';
 import { completeQuery, readWholeRange } from './long-reads.ts';
 import type {
   Alarms,
+  StartedRead,
   Store,
   StoreOrigin,
-  StartedRead,
   StoreReadOptions,
   StoreResponse,
   StoreStatus,
@@ -79,7 +79,7 @@ export interface StoreDependencies {
 
 interface Client {
   readonly caller: Caller;
-  readonly rights: Authorizer;
+  readonly authorizer: Authorizer;
 }
 
 /** Number of revisions that one compaction entry removes; most revisions hold one version. */
@@ -100,8 +100,8 @@ export class MemberStore implements Store {
   }
 
   /** Returns a view of the store that enforces this client's permissions. */
-  for(caller: Caller, rights: Authorizer): MemberStore {
-    return new MemberStore(this.#host, this.#dependencies, { caller, rights });
+  for(caller: Caller, authorizer: Authorizer): MemberStore {
+    return new MemberStore(this.#host, this.#dependencies, { caller, authorizer });
   }
 
   async propose(request: KvRequest, options: ProposeOptions = {}): Promise<StoreResponse> {
@@ -115,7 +115,8 @@ export class MemberStore implements Store {
     const innerRequest = unwrapRequest(outgoing);
     if (innerRequest.type === 'compact') await this.#compactInSteps(outgoing, options);
     const { term, index, value } = await this.#host.propose(encodeKvRequest(outgoing), options);
-    if (innerRequest.type === 'compact' && innerRequest.physical === true && value.type !== 'error') await this.#waitForCompaction(options);
+    if (innerRequest.type === 'compact' && innerRequest.physical === true && value.type !== 'error')
+      await this.#waitForCompaction(options);
     return { term, index, result: value };
   }
 
@@ -213,7 +214,7 @@ export class MemberStore implements Store {
   }
 
   refusal(request: OwnRequest): KvErrorCode | null {
-    return this.#client === null ? null : this.#client.rights.refusal(this.#client.caller, request);
+    return this.#client === null ? null : this.#client.authorizer.refusal(this.#client.caller, request);
   }
 
   snapshot(): SnapshotEncoder {
@@ -254,7 +255,7 @@ export class MemberStore implements Store {
     const { isDiskStalled, isRepairing } = host.status();
     const { joint, nextMember } = configuration;
     const { machine, leaderChanges, isCutOff } = host;
-    const whyNoSpace = space.whyFull;
+    const whyNoSpace = space.fullReason;
     return {
       clusterId: this.#clusterId,
       member: host.options.self.id,

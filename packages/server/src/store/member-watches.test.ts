@@ -27,9 +27,9 @@ test('a unique queue returns each entry once, in FIFO order', () => {
   const queue = new UniqueQueue<string>();
   for (const entry of ['a', 'b', 'a', 'c']) queue.add(entry);
   queue.delete('b');
-  expect([queue.take(), queue.size]).toEqual(['a', 1]);
+  expect([queue.dequeue(), queue.size]).toEqual(['a', 1]);
   queue.add('a');
-  expect([queue.take(), queue.take(), queue.take()]).toEqual(['c', 'a', undefined]);
+  expect([queue.dequeue(), queue.dequeue(), queue.dequeue()]).toEqual(['c', 'a', undefined]);
   queue.add('d');
-  expect([queue.has('d'), queue.take(), queue.has('d')]).toEqual([true, 'd', false]);
+  expect([queue.has('d'), queue.dequeue(), queue.has('d')]).toEqual([true, 'd', false]);
 });

@@ -107,7 +107,7 @@ export class MemberWatches implements StoreWatches {
     // Each queue gets at least one read, so that frequent changes do not starve the watches that are catching up.
     for (const reads of [current, behind]) {
       while (reads.size > 0 && !this.#isPaused) {
-        reads.take()?.();
+        reads.dequeue()?.();
         if (performance.now() >= deadlineMs) break;
       }
     }

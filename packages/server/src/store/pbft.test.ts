@@ -29,9 +29,16 @@ it('four members replicate a store, and tolerate the loss of the primary', async
 it('a key can be replaced while the cluster runs', async () => {
   const network = new LocalNetwork();
   const newKeyPair = generateKeyPairSync('ed25519');
-  const oldAndNewKeys = [publicKeys['d'] as string, newKeyPair.publicKey.export({ format: 'pem', type: 'spki' }) as string];
+  const oldAndNewKeys = [
+    publicKeys['d'] as string,
+    newKeyPair.publicKey.export({ format: 'pem', type: 'spki' }) as string,
+  ];
   const signing = { ...pbftOptions('a').signing, publicKeys: { ...publicKeys, d: oldAndNewKeys } };
-  const optionsWithBothKeys = (name: string) => ({ ...pbftOptions(name), signing: { ...signing, ...privateKeyOption(name) }, network });
+  const optionsWithBothKeys = (name: string) => ({
+    ...pbftOptions(name),
+    signing: { ...signing, ...privateKeyOption(name) },
+    network,
+  });
   running = await Promise.all(NAMES.slice(0, 3).map((name) => startMember(optionsWithBothKeys(name))));
   const privateKey = newKeyPair.privateKey.export({ format: 'pem', type: 'pkcs8' }) as string;
   const d = await startMember({ ...optionsWithBothKeys('d'), signing: { ...signing, privateKey } });

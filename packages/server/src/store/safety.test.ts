@@ -115,7 +115,10 @@ describe('a watch', () => {
 describe('a lease', () => {
   it('a lease is lost at the first check after its process was paused for too long', async () => {
     const member = await startTestMember();
-    const [lease, otherLease] = [await member.grantLease({ ttlSeconds: 60 }), await member.grantLease({ ttlSeconds: 60 })];
+    const [lease, otherLease] = [
+      await member.grantLease({ ttlSeconds: 60 }),
+      await member.grantLease({ ttlSeconds: 60 }),
+    ];
     const { lost } = otherLease;
     expect([lease.lost.aborted, lost.aborted]).toEqual([false, false]);
     const aborted = once(lost, 'abort');

@@ -24,7 +24,7 @@ export class UniqueQueue<Entry> {
   }
 
   /** Removes and returns the first entry, or undefined if the queue is empty. */
-  take(): Entry | undefined {
+  dequeue(): Entry | undefined {
     let first = this.#iterator.next();
     if (first.done === true) {
       // An iterator that has reached the end does not see later entries.

@@ -31,7 +31,9 @@ const LEASE = kind(
 const PREFIX_SPAN = fields<Extract<Span, { prefix: unknown }>>({ prefix: BYTES }, 'prefix');
 const FROM_TO_SPAN = fields<Extract<Span, { from: unknown }>>({ from: BYTES, to: BYTES }, 'from');
 export const SPAN: Kind = (value, name) =>
-  typeof value === 'object' && value !== null && 'prefix' in value ? PREFIX_SPAN(value, name) : FROM_TO_SPAN(value, name);
+  typeof value === 'object' && value !== null && 'prefix' in value
+    ? PREFIX_SPAN(value, name)
+    : FROM_TO_SPAN(value, name);
 export const KEY_OR_SPAN: Kind = (value, name) =>
   typeof value === 'object' && !isUint8Array(value) ? SPAN(value, name) : BYTES(value, name);
 
@@ -97,7 +99,10 @@ const OPERATIONS: { readonly [Type in RequestOp['type']]: Kind } = {
     { type: ANYTHING, key: BYTES, value: BYTES, lease: LEASE, prevKv: FLAG, ignoreValue: FLAG, ignoreLease: FLAG },
     'key',
   ),
-  deleteRange: fields<OperationValidators<'deleteRange'>>({ type: ANYTHING, key: BYTES, rangeEnd: BYTES, prevKv: FLAG }, 'key'),
+  deleteRange: fields<OperationValidators<'deleteRange'>>(
+    { type: ANYTHING, key: BYTES, rangeEnd: BYTES, prevKv: FLAG },
+    'key',
+  ),
   txn: fields<OperationValidators<'txn'>>({ type: ANYTHING, ...TXN }, 'compare', 'success', 'failure'),
 };
 

@@ -22,7 +22,7 @@ export class Client {
     this.#metadata = token === '' ? metadata : { ...metadata, token };
   }
 
-  static async of({ clientUrl }: Member, token?: string, credentials?: ClientCredentials): Promise<Client> {
+  static async connect({ clientUrl }: Member, token?: string, credentials?: ClientCredentials): Promise<Client> {
     const { hostname, port, href } = new URL(clientUrl ?? '');
     return new Client(await GrpcClient.connect(hostname, Number(port), TIMEOUT_MS, credentials), href, token);
   }
@@ -44,7 +44,7 @@ export class Client {
   }
 
   /** Logs in, and returns a client for that user on the same connection. */
-  async as(name: string, password = name): Promise<Client> {
+  async loginAs(name: string, password = name): Promise<Client> {
     return new Client(this.#client, this.#url, await this.login(name, password));
   }
 

@@ -10,9 +10,9 @@ import { completeQuery, readWholeRange } from '../store/long-reads.ts';
 import { MemberWatches } from '../store/member-watches.ts';
 import type {
   Alarms,
+  StartedRead,
   Store,
   StoreOrigin,
-  StartedRead,
   StoreReadOptions,
   StoreResponse,
   StoreStatus,
@@ -42,7 +42,7 @@ export class MemoryStore implements Store {
   whyNoSpace: string | null = null;
   catchUp: StoreStatus['catchUp'] = 'done';
   /** If set, requests hang until their deadline. */
-  stuck = false;
+  isStuck = false;
   snapshotsOpen = 0;
 
   async propose(request: KvRequest, { signal }: ProposeOptions = {}): Promise<StoreResponse> {
@@ -147,7 +147,7 @@ export class MemoryStore implements Store {
   }
 
   async #injectFaults(signal: AbortSignal | undefined): Promise<void> {
-    if (this.stuck) await new Promise((resolve) => signal?.addEventListener('abort', resolve, { once: true }));
+    if (this.isStuck) await new Promise((resolve) => signal?.addEventListener('abort', resolve, { once: true }));
     if (this.failure !== null) throw new PolderError(this.failure, 'as the test asked');
     if (signal?.aborted === true) throw new PolderError('Timeout', 'the deadline has passed');
   }

@@ -28,7 +28,7 @@ interface WatchResponse {
   readonly compact_revision: string;
   readonly cancel_reason: string;
   readonly fragment: boolean;
-  readonly events: readonly { readonly type: string; readonly kv: KeyValue; readonly prev_kv: KeyValue | null }[];
+  readonly readEvents: readonly { readonly type: string; readonly kv: KeyValue; readonly prev_kv: KeyValue | null }[];
 }
 
 export type Call = (request: object) => Promise<Record<string, never>>;
@@ -98,11 +98,11 @@ export class WatchStream {
     this.#stream.write({ cancel_request: { watch_id: id } });
   }
 
-  progress(): void {
+  requestProgress(): void {
     this.#stream.write({ progress_request: {} });
   }
 
-  nothing(): void {
+  sendEmptyRequest(): void {
     this.#stream.write({});
   }
 
@@ -121,7 +121,7 @@ export class WatchStream {
   }
 
   /** Cancels the stream abruptly. */
-  leave(): void {
+  abort(): void {
     this.#stream.cancel();
   }
 
@@ -134,11 +134,11 @@ export class WatchStream {
   /** Resolves with `count` events, however many responses they span. */
   async events(count: number): Promise<readonly string[]> {
     const events: string[] = [];
-    while (events.length < count) events.push(...(await this.next()).events.map(formatEvent));
+    while (events.length < count) events.push(...(await this.next()).readEvents.map(formatEvent));
     return events;
   }
 
-  async hear(): Promise<string> {
+  async nextLine(): Promise<string> {
     const received = await this.#next();
     if (received === null) return 'the end';
     return 'watch_id' in received ? formatResponse(received) : `code ${received.code}: ${received.details}`;
@@ -163,12 +163,12 @@ function formatResponse(response: WatchResponse): string {
     ...(compacted === '0' ? [] : [`compacted ${compacted}`]),
     ...(reason === '' ? [] : [JSON.stringify(reason)]),
     ...(response.fragment ? ['fragment'] : []),
-    response.events.map(formatEvent).join(', '),
+    response.readEvents.map(formatEvent).join(', '),
   ];
   return words.filter((word) => word !== '').join(' ');
 }
 
-function formatEvent({ type, kv, prev_kv: before }: WatchResponse['events'][number]): string {
+function formatEvent({ type, kv, prev_kv: before }: WatchResponse['readEvents'][number]): string {
   return `${type} ${formatPair(kv)}${before ? ` was ${formatPair(before)}` : ''}`;
 }
 

@@ -2,7 +2,7 @@
  * Runs watch scenarios against an empty etcd-compatible server, and returns its responses ("facts") for comparison with
  * etcd's.
  */
-import { type WatchStream, type WatchClient, createWatchClient } from './watch-client.ts';
+import { createWatchClient, type WatchClient, type WatchStream } from './watch-client.ts';
 
 const bytes = (text: string): Buffer => Buffer.from(text);
 const ALL = bytes('\0');
@@ -61,8 +61,8 @@ const IDS: readonly Step[] = [
   (stream) => {
     // The server does not respond to the first two requests.
     stream.cancel(99);
-    stream.nothing();
-    stream.progress();
+    stream.sendEmptyRequest();
+    stream.requestProgress();
   },
   create('a', { watch_id: 1 }),
 ];
@@ -136,9 +136,9 @@ export async function collectWatchFacts(address: string): Promise<Record<string,
     const responses: string[] = [];
     for (const step of steps) {
       const lines = await step(stream, store);
-      responses.push(...(Array.isArray(lines) ? (lines as string[]) : [await stream.hear()]));
+      responses.push(...(Array.isArray(lines) ? (lines as string[]) : [await stream.nextLine()]));
     }
-    stream.leave();
+    stream.abort();
     facts[name] = responses;
   }
   client.close();

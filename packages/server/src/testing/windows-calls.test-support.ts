@@ -17,10 +17,10 @@ function createFsError(code: string, call: string, path: string): Error {
 
 export class WindowsCalls {
   /** Files that are open, by any "process" that uses this object. */
-  readonly opened = new Set<OpenEntry>();
+  readonly openFiles = new Set<OpenEntry>();
   /** Directories that this user may not write to. */
-  readonly readOnly = new Set<string>();
-  readonly refused: string[] = [];
+  readonly readOnlyDirectories = new Set<string>();
+  readonly rejectedCalls: string[] = [];
 
   readonly calls: FileCalls = {
     ...fs,
@@ -29,7 +29,7 @@ export class WindowsCalls {
       const others = this.#handlesAt(path);
       if (others.some((each) => each.isLocked || isLocked)) throw this.#recordRejection('EBUSY', 'open', path);
       const writes = (flags & (O_RDWR | O_WRONLY)) !== 0;
-      if (writes && this.readOnly.has(resolve(path))) throw this.#recordRejection('EPERM', 'open', path);
+      if (writes && this.readOnlyDirectories.has(resolve(path))) throw this.#recordRejection('EPERM', 'open', path);
       const isDirectory = await fs.stat(path).then(
         (stats) => stats.isDirectory(),
         () => false,
@@ -41,8 +41,8 @@ export class WindowsCalls {
       if (this.#handlesAt(to).length > 0) throw this.#recordRejection('EPERM', 'rename', to);
       await fs.rename(from, to);
       for (const each of this.#handlesAt(from)) {
-        this.opened.delete(each);
-        this.opened.add(Object.assign(each, { path: resolve(to) }));
+        this.openFiles.delete(each);
+        this.openFiles.add(Object.assign(each, { path: resolve(to) }));
       }
     }) as typeof fs.rename,
     // On Windows, a deleted file keeps its name until it is closed, and cannot be opened again.
@@ -53,7 +53,7 @@ export class WindowsCalls {
   };
 
   #wrapHandle(handle: fs.FileHandle, opened: OpenEntry, writes: boolean, appends: boolean): fs.FileHandle {
-    this.opened.add(opened);
+    this.openFiles.add(opened);
     const close = handle.close.bind(handle);
     const requireWriteAccess =
       <Args extends unknown[], Result>(name: string, call: (...args: Args) => Promise<Result>) =>
@@ -66,18 +66,18 @@ export class WindowsCalls {
       datasync: requireWriteAccess('fdatasync', handle.datasync),
       truncate: requireWriteAccess('ftruncate', handle.truncate),
       close: async () => {
-        this.opened.delete(opened);
+        this.openFiles.delete(opened);
         await close();
       },
     });
   }
 
   #handlesAt(path: string): OpenEntry[] {
-    return [...this.opened].filter((each) => each.path === resolve(path));
+    return [...this.openFiles].filter((each) => each.path === resolve(path));
   }
 
   #recordRejection(code: string, call: string, path: string): Error {
-    this.refused.push(`${code} ${call}`);
+    this.rejectedCalls.push(`${code} ${call}`);
     return createFsError(code, call, path);
   }
 }

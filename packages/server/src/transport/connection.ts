@@ -14,9 +14,9 @@ import {
   checkVersion,
   decodeHello,
   decodeRejection,
-  type HandshakeExpectation,
   encodeHelloAndGreeting,
   encodeRejection,
+  type HandshakeExpectation,
   type HandshakeRejection,
   type Hello,
   MAX_HANDSHAKE_FRAME_BYTES,
@@ -108,7 +108,7 @@ export class Connection {
   }
 
   /** Closes the connection after everything written has been sent. */
-  finish(): void {
+  flushAndClose(): void {
     const { socket } = this.#options;
     socket.end(() => socket.destroy());
   }

@@ -138,7 +138,11 @@ export function checkVersion(version: number): HandshakeRejection | null {
   };
 }
 
-export function checkHello(hello: Hello, expect: HandshakeExpectation, greeting: Uint8Array | null): HandshakeRejection | null {
+export function checkHello(
+  hello: Hello,
+  expect: HandshakeExpectation,
+  greeting: Uint8Array | null,
+): HandshakeRejection | null {
   if (hello.cluster !== expect.cluster) {
     return {
       code: 'WrongCluster',

@@ -30,7 +30,7 @@ export class FailureDetector {
   }
 
   /** Whether data from the peer has recently arrived on this connection. */
-  isHeard(connection: Connection | null): boolean {
+  isAlive(connection: Connection | null): boolean {
     return connection?.isOpen === true && connection === this.#connection && this.#missedChecks < SUSPECT_AFTER_MISSES;
   }
 

@@ -37,7 +37,7 @@ export class FaultyLink {
   }
 
   /** Delivers a frame now or later. Returns false if it is dropped. */
-  pass(sizeBytes: number, deliver: () => void): boolean {
+  forward(sizeBytes: number, deliver: () => void): boolean {
     const fault = this.#fault;
     switch (fault.type) {
       case 'clear':

@@ -39,7 +39,11 @@ export function readMemberContext(reader: ByteReader): MemberContext {
   const [name, peerHost, clientHost] = [reader.string(), reader.string(), reader.string()];
   const [peerPort, clientPort] = [reader.varint(), reader.varint()];
   const isValid =
-    isWithinLimit(name) && isWithinLimit(peerHost) && isWithinLimit(clientHost) && peerPort <= 65_535 && clientPort <= 65_535;
+    isWithinLimit(name) &&
+    isWithinLimit(peerHost) &&
+    isWithinLimit(clientHost) &&
+    peerPort <= 65_535 &&
+    clientPort <= 65_535;
   if (!isValid)
     throw new PolderError('MalformedBytes', 'A member’s addresses are invalid. It may run another version.');
   return { name, peerHost, peerPort, clientHost, clientPort };

@@ -11,13 +11,13 @@ export interface PeerSockets {
   createServer(onConnection: (socket: Socket) => void): Server;
   connect(address: Address): Socket;
   /** Returns whether the peer's certificate is valid for this host. Always true without TLS. */
-  isAt(socket: Socket, host: string): boolean;
+  isCertifiedFor(socket: Socket, host: string): boolean;
 }
 
 export const PLAIN_TCP: PeerSockets = {
   createServer,
   connect: ({ host, port }) => connect({ host, port }),
-  isAt: () => true,
+  isCertifiedFor: () => true,
 };
 
 /**
@@ -46,6 +46,7 @@ export function tlsSockets(certificates: Certificates): PeerSockets {
         },
       });
     },
-    isAt: (socket, host) => isEncrypted(socket) && checkServerIdentity(host, socket.getPeerCertificate()) === undefined,
+    isCertifiedFor: (socket, host) =>
+      isEncrypted(socket) && checkServerIdentity(host, socket.getPeerCertificate()) === undefined,
   };
 }

@@ -46,11 +46,11 @@ class TestPeer {
   }
 
   /** Checks the condition in every event loop iteration. */
-  async until(condition: () => boolean): Promise<void> {
+  async waitUntil(condition: () => boolean): Promise<void> {
     while (!condition()) await new Promise((resolve) => setImmediate(resolve));
   }
 
-  texts(): string[] {
+  receivedStrings(): string[] {
     return this.received.map(({ frame }) => Buffer.from(frame).toString());
   }
 }
@@ -78,8 +78,8 @@ async function createPair(first: Partial<PeerTransportOptions> = {}, second: Par
 
 async function connectPair(first: Partial<PeerTransportOptions> = {}, second: Partial<PeerTransportOptions> = {}) {
   const { one, two } = await createPair(first, second);
-  await one.until(() => one.transport.counters.connectionsMade === 1);
-  await two.until(() => two.transport.counters.connectionsMade === 1);
+  await one.waitUntil(() => one.transport.counters.connectionsMade === 1);
+  await two.waitUntil(() => two.transport.counters.connectionsMade === 1);
   return { one, two };
 }
 
@@ -105,7 +105,7 @@ test('frames arrive complete and in order, with sender, directory and channel', 
   one.transport.send(2, utf8('a'));
   one.transport.send(2, large, 7);
   one.transport.send(2, new Uint8Array(0), 3);
-  await two.until(() => two.received.length === 3);
+  await two.waitUntil(() => two.received.length === 3);
   expect(two.received.map(({ from, directory, channel }) => [from, directory, channel])).toEqual([
     [1, 100, 0],
     [1, 100, 7],
@@ -119,16 +119,16 @@ test('frames arrive complete and in order, with sender, directory and channel', 
 test('a member skips its backoff and dials a peer as soon as that peer connects to it', async () => {
   const one = new TestPeer(1, [2], { random: () => Number.MAX_SAFE_INTEGER / 1e9 });
   await one.transport.listen();
-  await one.until(() => one.transport.counters.connectionsFailed === 1);
+  await one.waitUntil(() => one.transport.counters.connectionsFailed === 1);
   const two = new TestPeer(2, []);
   await two.transport.listen();
   two.transport.setPeers([peerAddress(1, one)]);
-  await one.until(() => one.transport.reachable().includes(2));
+  await one.waitUntil(() => one.transport.reachable().includes(2));
 });
 
 test('a member of another cluster is rejected on both sides, with both cluster names in the warning', async () => {
   const { one, two } = await createPair({}, { cluster: 'other' });
-  await one.until(() => one.transport.counters.WrongCluster > 0 && one.transport.counters.refusedByPeer > 0);
+  await one.waitUntil(() => one.transport.counters.WrongCluster > 0 && one.transport.counters.refusedByPeer > 0);
   expect(one.warnings.join('\n')).toContain('belongs to cluster "other", and this one to "test"');
   expect(one.transport.reachable()).toEqual([]);
   expect(two.received).toEqual([]);
@@ -140,35 +140,35 @@ test('a member that answers at the wrong address is rejected', async () => {
   await one.transport.listen();
   await three.transport.listen();
   one.transport.setPeers([peerAddress(2, three)]);
-  await one.until(() => one.transport.counters.refusedByPeer > 0);
+  await one.waitUntil(() => one.transport.counters.refusedByPeer > 0);
   expect(one.warnings.join('\n')).toContain('wanted to reach member 2 but found 3');
   expect(three.transport.counters.WrongMember).toBeGreaterThan(0);
 });
 
 test('a process with another data directory cannot displace the connected member, and learns why (R26)', async () => {
   const { one, two } = await connectPair({ directoryOf: (member) => (member === 2 ? 200 : 0) });
-  await one.until(() => one.transport.reachable().includes(2));
+  await one.waitUntil(() => one.transport.reachable().includes(2));
   const impostor = new TestPeer(2, [], { directory: 999 });
   await impostor.transport.listen();
   impostor.transport.setPeers([peerAddress(1, one)]);
-  await impostor.until(() => impostor.transport.counters.refusedByPeer > 0);
+  await impostor.waitUntil(() => impostor.transport.counters.refusedByPeer > 0);
   expect(impostor.warnings.join('\n')).toContain('has data directory 999, but the one with 200 is already connected');
   expect(one.transport.counters.DirectoryMismatch).toBeGreaterThan(0);
   two.transport.send(1, utf8('still here'));
-  await one.until(() => one.received.length === 1);
+  await one.waitUntil(() => one.received.length === 1);
   expect(one.transport.reachable()).toEqual([2]);
 });
 
 test('a member with an emptied directory is accepted if the old process is gone, so that the replica can reject it (R26)', async () => {
   const { one, two } = await connectPair({ directoryOf: (member) => (member === 2 ? 200 : 0) });
   await two.transport.close();
-  await one.until(() => one.transport.reachable().length === 0);
+  await one.waitUntil(() => one.transport.reachable().length === 0);
   const wiped = new TestPeer(2, [], { directory: 999 });
   await wiped.transport.listen();
   wiped.transport.setPeers([peerAddress(1, one)]);
-  await wiped.until(() => wiped.transport.counters.connectionsMade === 1);
+  await wiped.waitUntil(() => wiped.transport.counters.connectionsMade === 1);
   wiped.transport.send(1, utf8('it is me'));
-  await one.until(() => one.received.length === 1);
+  await one.waitUntil(() => one.received.length === 1);
   expect(one.received[0]).toMatchObject({ from: 2, directory: 999 });
 });
 
@@ -220,24 +220,24 @@ test('a frame with a wrong checksum ends the connection, and later frames are ig
   const bytes = Buffer.concat([hello(1), wrapFrame(0, utf8('good')), bad, wrapFrame(0, utf8('after'))]);
   await sendRaw(one.transport.port, bytes);
   expect(one.transport.counters.checksum).toBe(1);
-  expect(one.texts()).toEqual(['good']);
+  expect(one.receivedStrings()).toEqual(['good']);
 });
 
 test('a restarted peer is connected again', async () => {
   const { one, two } = await connectPair();
   const port = two.transport.port;
   await two.transport.close();
-  await one.until(() => one.transport.counters.connectionsLost === 1);
+  await one.waitUntil(() => one.transport.counters.connectionsLost === 1);
   expect(one.transport.reachable()).toEqual([]);
   one.transport.send(2, utf8('lost'));
   expect(one.transport.counters.droppedDisconnected).toBe(1);
   const restarted = new TestPeer(2, [1], { port });
   await restarted.transport.listen();
   restarted.transport.setPeers([peerAddress(1, one)]);
-  await one.until(() => one.transport.counters.connectionsMade === 2);
+  await one.waitUntil(() => one.transport.counters.connectionsMade === 2);
   one.transport.send(2, utf8('back'));
-  await restarted.until(() => restarted.received.length === 1);
-  expect(restarted.texts()).toEqual(['back']);
+  await restarted.waitUntil(() => restarted.received.length === 1);
+  expect(restarted.receivedStrings()).toEqual(['back']);
 });
 
 test('a blocked link drops frames in both directions until it is cleared', async () => {
@@ -246,13 +246,13 @@ test('a blocked link drops frames in both directions until it is cleared', async
   expect(one.transport.reachable()).toEqual([]);
   one.transport.send(2, utf8('blocked out'));
   two.transport.send(1, utf8('blocked in'));
-  await one.until(() => one.transport.counters.droppedByFault === 2);
+  await one.waitUntil(() => one.transport.counters.droppedByFault === 2);
   one.transport.setLink(2, 'both', { type: 'clear' });
   one.transport.send(2, utf8('healed out'));
   two.transport.send(1, utf8('healed in'));
-  await two.until(() => two.received.length > 0 && one.received.length > 0);
-  expect(two.texts()).toEqual(['healed out']);
-  expect(one.texts()).toEqual(['healed in']);
+  await two.waitUntil(() => two.received.length > 0 && one.received.length > 0);
+  expect(two.receivedStrings()).toEqual(['healed out']);
+  expect(one.receivedStrings()).toEqual(['healed in']);
 });
 
 test('a link that is blocked in one direction works in the other', async () => {
@@ -261,8 +261,8 @@ test('a link that is blocked in one direction works in the other', async () => {
   expect(one.transport.faults()).toEqual([{ peer: 2, direction: 'in', fault: { type: 'block' } }]);
   two.transport.send(1, utf8('unheard'));
   one.transport.send(2, utf8('heard'));
-  await two.until(() => two.received.length === 1 && one.transport.counters.droppedByFault === 1);
-  expect(two.texts()).toEqual(['heard']);
+  await two.waitUntil(() => two.received.length === 1 && one.transport.counters.droppedByFault === 1);
+  expect(two.receivedStrings()).toEqual(['heard']);
   expect(one.received).toEqual([]);
 });
 
@@ -271,12 +271,12 @@ test('a lossy link drops the configured fraction of frames, and a slow one delay
   const { one, two } = await connectPair({ random: () => (randomCalls++ % 2 === 0 ? 0.1 : 0.9) });
   one.transport.setLink(2, 'out', { type: 'drop', rate: 0.5 });
   for (let i = 0; i < 10; i++) one.transport.send(2, utf8(`${i}`));
-  await two.until(() => two.received.length === 5);
+  await two.waitUntil(() => two.received.length === 5);
   expect(one.transport.counters.droppedByFault).toBe(5);
   one.transport.setLink(2, 'out', { type: 'delay', delayMs: 20 });
   const before = process.hrtime.bigint();
   one.transport.send(2, utf8('late'));
-  await two.until(() => two.received.length === 6);
+  await two.waitUntil(() => two.received.length === 6);
   expect(Number(process.hrtime.bigint() - before) / 1e6).toBeGreaterThanOrEqual(19);
 });
 
@@ -291,14 +291,14 @@ test('keep-alives keep idle members connected', async () => {
   const { one, two } = await connectPair({ keepAliveMs: 5 }, { keepAliveMs: 5 });
   const { counters } = one.transport;
   const before = counters.bytesReceived;
-  await one.until(() => counters.bytesReceived > before + 20 * KEEP_ALIVE_FRAME.length);
+  await one.waitUntil(() => counters.bytesReceived > before + 20 * KEEP_ALIVE_FRAME.length);
   expect(counters.connectionsLost + two.transport.counters.connectionsLost).toBe(0);
   expect(one.received).toEqual([]);
 });
 
 test('the reason for a rejection is logged once, not on every attempt', async () => {
   const { one, two } = await createPair({}, { cluster: 'other' });
-  await one.until(() => one.transport.counters.refusedByPeer >= 3 && two.transport.counters.refusedByPeer >= 3);
+  await one.waitUntil(() => one.transport.counters.refusedByPeer >= 3 && two.transport.counters.refusedByPeer >= 3);
   for (const { warnings } of [one, two]) {
     expect(warnings.length).toBeGreaterThan(1);
     expect(new Set(warnings).size).toBe(warnings.length);
@@ -310,7 +310,7 @@ test('a member warns when its port reaches the connection limit', async () => {
   await one.transport.listen();
   for (let count = 0; count <= 256; count++)
     sockets.push(connect(one.transport.port, '127.0.0.1').on('error', () => {}));
-  await one.until(() => one.warnings.length > 0);
+  await one.waitUntil(() => one.warnings.length > 0);
   expect(one.warnings).toEqual([expect.stringContaining('too many are open')]);
 });
 
@@ -322,7 +322,7 @@ test('a silent member is disconnected, unless it never sent keep-alives', async 
   void sendRaw(port, Buffer.concat([hello(1, 3), wrapFrame(0, utf8('old'))])).then(() => {
     isOldDisconnected = true;
   });
-  await one.until(() => one.received.length === 1);
+  await one.waitUntil(() => one.received.length === 1);
   await sendRaw(port, Buffer.concat([hello(1), KEEP_ALIVE_FRAME]));
   expect(one.warnings.join()).toContain('member 2 is silent');
   expect(isOldDisconnected).toBe(false);
@@ -330,7 +330,7 @@ test('a silent member is disconnected, unless it never sent keep-alives', async 
 
 test('a member that falls silent right after it has connected is disconnected', async () => {
   const { one } = await connectPair({ keepAliveMs: 5 }, { keepAliveMs: 1_000_000 });
-  await one.until(() => one.warnings.join().includes('member 2 is silent'));
+  await one.waitUntil(() => one.warnings.join().includes('member 2 is silent'));
 });
 
 test('an unanswered connection attempt times out and is retried, instead of waiting for TCP backoff', async () => {
@@ -342,10 +342,11 @@ test('an unanswered connection attempt times out and is retried, instead of wait
     process.nextTick(() => socket.emit('connectionAttempt'));
     return socket;
   };
-  const connectLosingFirst = (address: Address): Socket => (hasLostFirstAttempt || address.port === 1 ? PLAIN_TCP.connect(address) : connectToBlackHole());
+  const connectLosingFirst = (address: Address): Socket =>
+    hasLostFirstAttempt || address.port === 1 ? PLAIN_TCP.connect(address) : connectToBlackHole();
   const sockets = { ...PLAIN_TCP, connect: connectLosingFirst };
   const { one } = await createPair({ sockets });
-  await one.until(() => one.transport.reachable().includes(2));
+  await one.waitUntil(() => one.transport.reachable().includes(2));
   expect(one.warnings.join()).toContain('member 2 is silent');
 });
 
@@ -365,12 +366,12 @@ test('an unknown member of the same cluster is accepted, and is reachable at its
   const newer = new TestPeer(7, []);
   await newer.transport.listen();
   newer.transport.setPeers([peerAddress(1, lagging)]);
-  await newer.until(() => newer.transport.reachable().includes(1));
+  await newer.waitUntil(() => newer.transport.reachable().includes(1));
   newer.transport.send(1, utf8('I lead'));
-  await lagging.until(() => lagging.received.length === 1);
+  await lagging.waitUntil(() => lagging.received.length === 1);
   lagging.transport.send(7, utf8('I lag behind'));
-  await newer.until(() => newer.received.length === 1);
-  expect(newer.texts()).toEqual(['I lag behind']);
+  await newer.waitUntil(() => newer.received.length === 1);
+  expect(newer.receivedStrings()).toEqual(['I lag behind']);
   expect(lagging.transport.reachable(), 'who is not known here counts for nothing').toEqual([]);
 });
 
@@ -380,24 +381,24 @@ test('a member that becomes known after connecting keeps its connections', async
   await one.transport.listen();
   await two.transport.listen();
   two.transport.setPeers([peerAddress(1, one)]);
-  await two.until(() => two.transport.reachable().includes(1));
-  await one.until(() => one.transport.counters.connectionsMade === 1);
+  await two.waitUntil(() => two.transport.reachable().includes(1));
+  await one.waitUntil(() => one.transport.counters.connectionsMade === 1);
   one.transport.setPeers([peerAddress(2, two)]);
   expect(one.transport.reachable()).toEqual([2]);
   one.transport.send(2, utf8('welcome'));
-  await two.until(() => two.received.length === 1);
+  await two.waitUntil(() => two.received.length === 1);
   expect(one.transport.counters.connectionsLost + two.transport.counters.connectionsLost).toBe(0);
 });
 
 test('a removed member still receives frames, and is not redialled after it disconnects', async () => {
   const { one, two } = await connectPair();
-  await one.until(() => one.transport.reachable().includes(2));
+  await one.waitUntil(() => one.transport.reachable().includes(2));
   one.transport.setPeers([]);
   expect(one.transport.reachable()).toEqual([]);
   one.transport.send(2, utf8('you are removed'));
-  await two.until(() => two.received.length === 1);
+  await two.waitUntil(() => two.received.length === 1);
   await two.transport.close();
-  await one.until(() => one.transport.counters.connectionsLost === 1);
+  await one.waitUntil(() => one.transport.counters.connectionsLost === 1);
   one.transport.send(2, utf8('nobody'));
   expect(one.transport.counters.droppedDisconnected).toBe(1);
 });
@@ -405,13 +406,13 @@ test('a removed member still receives frames, and is not redialled after it disc
 test('a member that has moved is found at the address that it reports', async () => {
   const { one, two } = await connectPair();
   await two.transport.close();
-  await one.until(() => one.transport.counters.connectionsLost === 1);
+  await one.waitUntil(() => one.transport.counters.connectionsLost === 1);
   const moved = new TestPeer(2, []);
   await moved.transport.listen();
   moved.transport.setPeers([peerAddress(1, one)]);
-  await one.until(() => one.transport.reachable().includes(2));
+  await one.waitUntil(() => one.transport.reachable().includes(2));
   one.transport.send(2, utf8('there you are'));
-  await moved.until(() => moved.received.length === 1);
+  await moved.waitUntil(() => moved.received.length === 1);
 });
 
 test('a process responds to a probe with its id, directory and addresses', async () => {
@@ -424,7 +425,7 @@ test('a process responds to a probe with its id, directory and addresses', async
     about: { name: 'm2', peerPort: two.transport.port, clientPort: 2 },
   });
   two.transport.send(1, utf8('a question disturbs no connection'));
-  await one.until(() => one.received.length === 1);
+  await one.waitUntil(() => one.received.length === 1);
   expect(one.transport.counters.connectionsLost + two.transport.counters.connectionsLost).toBe(0);
 });
 

@@ -160,7 +160,7 @@ export class PeerTransport implements Network {
     assert(ids.size === peers.length && !ids.has(this.#options.member), 'peers are distinct other members');
     for (const { id, host, port, others = [] } of peers) {
       const peer = this.#peers.get(id) ?? this.#addPeer(id, true);
-      peer.known = true;
+      peer.isConfigured = true;
       peer.setAddresses([{ host, port }, ...others]);
       if (this.#state === 'listening') peer.startDialling();
     }
@@ -171,7 +171,11 @@ export class PeerTransport implements Network {
    * Probes which member listens at an address. `customGreeting` replaces this member's usual greeting. Throws
    * `NotReachable`, or the code of a rejection.
    */
-  ask(address: Address, timeoutMs: number, customGreeting?: Uint8Array): Promise<Hello & { readonly greeting?: Uint8Array }> {
+  ask(
+    address: Address,
+    timeoutMs: number,
+    customGreeting?: Uint8Array,
+  ): Promise<Hello & { readonly greeting?: Uint8Array }> {
     return new Promise((resolve, reject) => {
       const target = `${address.host}:${address.port}`;
       const fail = (code: string, reason: string): void => reject(new PolderError(code, `${target}: ${reason}`));
@@ -233,7 +237,7 @@ export class PeerTransport implements Network {
 
   /** Demotes a removed member to a guest while it stays connected, so that it can still be notified of its removal. */
   #demoteOrRemove(peer: Peer): void {
-    peer.known = false;
+    peer.isConfigured = false;
     if (peer.incoming !== null) return;
     this.#peers.delete(peer.id);
     peer.close();
@@ -253,7 +257,7 @@ export class PeerTransport implements Network {
       this.#counters.droppedDisconnected++;
       return;
     }
-    const passed = peer.outbound.pass(frame.length, () => peer.transmit(frame, channel));
+    const passed = peer.outbound.forward(frame.length, () => peer.transmit(frame, channel));
     if (!passed) this.#counters.droppedByFault++;
   }
 
@@ -274,17 +278,19 @@ export class PeerTransport implements Network {
    * Members with a working connection in both directions, as far as this side knows. A blocked link counts as broken.
    */
   reachable(): number[] {
-    return [...this.#peers.values()].filter(({ known, reachable }) => known && reachable).map(({ id }) => id);
+    return [...this.#peers.values()]
+      .filter(({ isConfigured, reachable }) => isConfigured && reachable)
+      .map(({ id }) => id);
   }
 
   /** Whether a live process is connected as this member. */
   hears(id: number): boolean {
-    return this.#peers.get(id)?.isHeard === true;
+    return this.#peers.get(id)?.isAlive === true;
   }
 
   /** Traffic counters of each configured peer, since it was added. */
   traffic(): PeerTraffic[] {
-    return [...this.#peers.values()].filter(({ known }) => known).map(({ traffic }) => traffic);
+    return [...this.#peers.values()].filter(({ isConfigured }) => isConfigured).map(({ traffic }) => traffic);
   }
 
   /** Injects a fault into one link, or removes it. */
@@ -340,14 +346,14 @@ export class PeerTransport implements Network {
       onOpen: (hello) => {
         this.#pendingHandshakes--;
         // A probe needs nothing but the handshake.
-        if (hello.to === ANYONE) return connection.finish();
+        if (hello.to === ANYONE) return connection.flushAndClose();
         peer = this.#admit(hello, connection);
       },
       onClose: (opened) => {
         if (!opened) this.#pendingHandshakes--;
         if (peer?.incoming !== connection) return;
         peer.incoming = null;
-        if (!peer.known) this.#demoteOrRemove(peer);
+        if (!peer.isConfigured) this.#demoteOrRemove(peer);
       },
     };
     const refusal = (hello: Hello, greeting: Uint8Array | null) =>
@@ -368,10 +374,10 @@ export class PeerTransport implements Network {
     const peer = this.#peers.get(member);
     // Compare the host in the sender's certificate with the member's configured host, so that no member can impersonate
     // another.
-    const hosts = peer?.known === true ? peer.hosts : [about.peerHost];
-    if (!hosts.some((host) => this.#sockets.isAt(socket, host))) return wrongHostRejection(member, hosts);
+    const hosts = peer?.isConfigured === true ? peer.hosts : [about.peerHost];
+    if (!hosts.some((host) => this.#sockets.isCertifiedFor(socket, host))) return wrongHostRejection(member, hosts);
     if (peer === undefined) {
-      const guests = [...this.#peers.values()].filter(({ known }) => !known).length;
+      const guests = [...this.#peers.values()].filter(({ isConfigured }) => !isConfigured).length;
       return guests < MAX_GUESTS ? null : wrongMember('Too many unknown members are connected.');
     }
     // A member with the wrong data directory is accepted, so that the replica can tell it so. But it must not displace
@@ -416,7 +422,7 @@ export class PeerTransport implements Network {
     const peer = this.#peers.get(hello.member);
     if (peer === undefined || hello.to === ANYONE) return;
     if (channel === CHANNELS.keepAlive) return peer.onKeepAlive();
-    const passed = peer.inbound.pass(payload.length, () => {
+    const passed = peer.inbound.forward(payload.length, () => {
       if (this.#state === 'closed') return;
       this.#counters.framesReceived++;
       peer.bytesReceived += payload.length;

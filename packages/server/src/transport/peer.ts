@@ -47,7 +47,7 @@ export class Peer {
    * Whether the peer is in this member's configuration. Any other peer is a guest, and is forgotten when it
    * disconnects.
    */
-  known: boolean;
+  isConfigured: boolean;
   /** Connection on which this member receives. */
   incoming: Connection | null = null;
   /** Size of all received frames. */
@@ -75,7 +75,7 @@ export class Peer {
 
   constructor(options: PeerOptions, known: boolean) {
     this.id = options.id;
-    this.known = known;
+    this.isConfigured = known;
     this.#options = options;
     this.inbound = new FaultyLink(options.random);
     this.outbound = new FaultyLink(options.random);
@@ -89,8 +89,8 @@ export class Peer {
   }
 
   /** Whether the process connected as this peer has recently sent a keep-alive or other data. */
-  get isHeard(): boolean {
-    return this.#failureDetector.isHeard(this.incoming);
+  get isAlive(): boolean {
+    return this.#failureDetector.isAlive(this.incoming);
   }
 
   get traffic(): PeerTraffic {
@@ -172,7 +172,7 @@ export class Peer {
     this.#isDialling = false;
     if (this.#retryTimer !== null) clearTimeout(this.#retryTimer);
     if (this.#keepAliveTimer !== null) clearInterval(this.#keepAliveTimer);
-    if (this.#outgoing?.isOpen === true) this.#outgoing.finish();
+    if (this.#outgoing?.isOpen === true) this.#outgoing.flushAndClose();
     else this.#outgoing?.close();
     this.inbound.close();
     this.outbound.close();

@@ -189,7 +189,8 @@ class Timer {
   #hasRef = true;
 
   constructor(host: Host, options: TimerOptions) {
-    if (typeof options.callback !== 'function') throw invalidTypeError('callback', 'of type function', options.callback);
+    if (typeof options.callback !== 'function')
+      throw invalidTypeError('callback', 'of type function', options.callback);
     this.#host = host;
     this.#options = options;
     this.#reportAction = options.afterUs === TICK_US ? null : host.here();

@@ -48,6 +48,9 @@ export async function runProgram(
     ...options,
   });
   const withoutClients = scenario({ replicas, faultPhaseUs, mayStop }).faults(...faults);
-  const report = await record(options.operation === undefined ? withoutClients : withoutClients.workload(dummyWorkload), seed);
+  const report = await record(
+    options.operation === undefined ? withoutClients : withoutClients.workload(dummyWorkload),
+    seed,
+  );
   return { lines, report };
 }

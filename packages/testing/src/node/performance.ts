@@ -3,7 +3,7 @@
  */
 import real from 'node:perf_hooks';
 import type { Clock } from './clock.ts';
-import { nodeError, invalidTypeError } from './errors.ts';
+import { invalidTypeError, nodeError } from './errors.ts';
 import { type Exports, withStubs } from './not-simulated.ts';
 
 class PerformanceEntry {
@@ -99,7 +99,8 @@ export function createPerfHooks(clock: Clock): Exports {
     ...{ eventLoopUtilization, performance, timerify },
     PerformanceObserver: createObserverClass(clock, timeline),
     createHistogram: real.createHistogram,
-    monitorEventLoopDelay: (options?: { readonly resolution?: number }) => createDelayMonitor(clock, options?.resolution),
+    monitorEventLoopDelay: (options?: { readonly resolution?: number }) =>
+      createDelayMonitor(clock, options?.resolution),
   });
 }
 
@@ -131,7 +132,8 @@ function createUserTiming(
       const { duration, detail } = options;
       const from = resolveMark(options.start);
       const end =
-        resolveMark(last ?? options.end) ?? (from === undefined || duration === undefined ? clock.now() : from + duration);
+        resolveMark(last ?? options.end) ??
+        (from === undefined || duration === undefined ? clock.now() : from + duration);
       const start = from ?? (duration === undefined ? 0 : end - duration);
       return publish(timeline, new PerformanceMeasure(name, 'measure', start, end - start, structuredClone(detail)));
     },

@@ -165,10 +165,10 @@ async function loadRole(
       run: ({ load, process }, own) =>
         host.start({ host: own, load, onControl: (listener) => void process.on(CONTROL, listener) }),
     };
-    const codeOf = (file: string): never => {
+    const getCode = (file: string): never => {
       throw new NotSimulated(`Starting ${file}`, `the host ${name} has no files`);
     };
-    return { application: { main: code, codeOf, whereOf: () => null }, reliable, args: () => [], env: () => ({}) };
+    return { application: { main: code, getCode, whereOf: () => null }, reliable, args: () => [], env: () => ({}) };
   }
   return { application: await loadApplication(host.file, host), reliable, args: () => host.args, env: () => host.env };
 }
@@ -186,7 +186,7 @@ function start<State>(given: Host, role: Role, names: HostNames, options: Progra
     network,
     polder,
     main: { code: role.application.main, args: role.args() ?? [], env },
-    codeOf: role.application.codeOf,
+    getCode: role.application.getCode,
     print: (line) => {
       host.here()?.({ type: 'print', data: line });
       options.print?.(`${(host.nowUs() / 1_000).toFixed(1)} ms, member ${member}: ${line}`);

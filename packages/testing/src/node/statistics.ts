@@ -14,7 +14,9 @@ const cpus = () => [{ model: 'simulated', speed: 0, times: { user: 0, nice: 0, s
 
 /** Returns a copy of the object with all numeric fields set to 0. */
 function zeroNumbers(realObject: object): object {
-  return Object.fromEntries(Object.entries(realObject).map(([name, value]) => [name, typeof value === 'number' ? 0 : value]));
+  return Object.fromEntries(
+    Object.entries(realObject).map(([name, value]) => [name, typeof value === 'number' ? 0 : value]),
+  );
 }
 
 export function createOsFunctions(clock: Clock): Exports {
@@ -61,14 +63,21 @@ export function createUsageFunctions() {
 }
 
 /** Creates `process.report`. Packages with native addons use it to detect the C library. */
-export function createProcessReport(clock: Clock, simulatedProcess: Pick<NodeJS.Process, 'argv' | 'cwd' | 'env'>): Exports {
+export function createProcessReport(
+  clock: Clock,
+  simulatedProcess: Pick<NodeJS.Process, 'argv' | 'cwd' | 'env'>,
+): Exports {
   const { arch, platform, release, version, versions } = process;
   const getReport = () => ({
     header: {
       ...{ reportVersion: 5, event: 'JavaScript API', trigger: 'GetReport', filename: null },
       dumpEventTime: new Date(clock.wallMs()).toISOString(),
       dumpEventTimeStamp: String(clock.wallMs()),
-      ...{ processId: Reflect.get(simulatedProcess, 'pid'), cwd: simulatedProcess.cwd(), commandLine: [...simulatedProcess.argv] },
+      ...{
+        processId: Reflect.get(simulatedProcess, 'pid'),
+        cwd: simulatedProcess.cwd(),
+        commandLine: [...simulatedProcess.argv],
+      },
       ...{ nodejsVersion: version, glibcVersionRuntime: '2.36', glibcVersionCompiler: '2.28', wordSize: 64 },
       ...{ arch, platform, componentVersions: { ...versions }, release: { ...release }, cpus: cpus() },
       ...{ osName: KERNEL.name, osRelease: KERNEL.release, osVersion: KERNEL.version, osMachine: MACHINE },

@@ -1,7 +1,7 @@
 /** The Node environment of one simulated process: its globals and its built-in modules. */
 import type { EventEmitter } from 'node:events';
 import { builtinModules, isBuiltin } from 'node:module';
-import { type Opener, createOpener } from '../databases/sqlite/connection.ts';
+import { createOpener, type Opener } from '../databases/sqlite/connection.ts';
 import { createNodeSqlite } from '../databases/sqlite/node-sqlite.ts';
 import { routeGlobals } from '../runtime/globals.ts';
 import type { Host } from '../runtime/host.ts';
@@ -10,19 +10,19 @@ import { createCryptoModule, createWebCrypto } from './crypto/module.ts';
 import { createFsPromises } from './files/file-handle.ts';
 import { Files } from './files/files.ts';
 import { createFsModule } from './files/module.ts';
-import { OwnFiles } from './files/own-files.ts';
+import { ProgramFiles } from './files/own-files.ts';
 import { createPathModule, createUrlModule } from './files/paths.ts';
 import type { Context } from './network/context.ts';
 import { createOsNetworkFunctions } from './network/dns.ts';
 import { createFetch } from './network/fetch.ts';
 import { createNetworkModuleFactories } from './network/modules.ts';
 import { createWebSocketClass } from './network/websocket.ts';
-import { type Exports, notSimulated, getRealModule, withStubs } from './not-simulated.ts';
+import { type Exports, getRealModule, notSimulated, withStubs } from './not-simulated.ts';
 import { createPerfHooks } from './performance.ts';
-import { createConsole, createProcess, type StartOptions, createUtilModule } from './process.ts';
+import { createConsole, createProcess, createUtilModule, type StartOptions } from './process.ts';
 import { GlobalScope } from './realm/global-object.ts';
 import { createAsyncHooksModule, createDiagnosticsChannelModule } from './realm/hooks.ts';
-import { INTRINSICS, interceptBuiltins, createIntrinsics, createOverlay } from './realm/intrinsics.ts';
+import { createIntrinsics, createOverlay, INTRINSICS, interceptBuiltins } from './realm/intrinsics.ts';
 import { Realm, watchBuiltins } from './realm/realm.ts';
 import { watch, watchMembers } from './realm/snapshots.ts';
 import type { Simulator } from './simulator-global.ts';
@@ -75,7 +75,7 @@ export interface System {
   /** Registers a listener that gets the new `globals` whenever the program replaces one of them on its `globalThis`. */
   readonly onGlobalsChange: (listener: (globals: readonly unknown[]) => void) => void;
   /** Returns the text of a file that the member has written or changed, or null. */
-  readonly written: (path: string) => string | null;
+  readonly readWrittenFile: (path: string) => string | null;
   /** The host, for the stubs of native addons. */
   readonly host: Host;
   readonly pool: ThreadPool;
@@ -123,7 +123,7 @@ export function createSystem(context: Context, start: StartOptions, machineApis:
   const { host } = context;
   const clock = new Clock(host);
   const realm = createRealm(context, clock);
-  const files = new Files(host, start.own ?? new OwnFiles('/app', []), (bytes) => process.stdout.write(bytes));
+  const files = new Files(host, start.own ?? new ProgramFiles('/app', []), (bytes) => process.stdout.write(bytes));
   const process = createProcess(clock, files, start);
   const pool = new ThreadPool(host);
   const crypto = createWebCrypto(host, pool);
@@ -182,7 +182,7 @@ export function createSystem(context: Context, start: StartOptions, machineApis:
     ...{ host, pool, process, realm, sqlite },
     provide: (name, exports) => void (simulated[name] = () => exports),
     onGlobalsChange: (listener) => scope.onChange(listener),
-    written: (path) => files.written(path),
+    readWrittenFile: (path) => files.readWrittenFile(path),
     get globals() {
       realm.onLoad();
       return scope.bindings().values;
@@ -209,7 +209,9 @@ function createBuiltinLoader(simulated: Readonly<Record<string, () => unknown>>)
     const bareName = name.replace(/^node:/, '');
     if (loaded.has(bareName)) return loaded.get(bareName);
     const real = (): object => getRealModule(`node:${bareName}`);
-    const exports = PURE_MODULES.has(bareName) ? real() : (simulated[bareName]?.() ?? withStubs(`node:${bareName}`, {}));
+    const exports = PURE_MODULES.has(bareName)
+      ? real()
+      : (simulated[bareName]?.() ?? withStubs(`node:${bareName}`, {}));
     loaded.set(bareName, exports);
     if (!watchedModules.has(bareName)) {
       watchedModules.add(bareName);

@@ -3,7 +3,7 @@
  */
 import { Duplex, type Transform } from 'node:stream';
 import zlib from 'node:zlib';
-import { nodeError, invalidTypeError } from './errors.ts';
+import { invalidTypeError, nodeError } from './errors.ts';
 import type { Exports } from './not-simulated.ts';
 import type { ThreadPool } from './thread-pool.ts';
 
@@ -63,7 +63,8 @@ export function createZlibModule(pool: ThreadPool): Exports {
   for (const [name, value] of Object.entries(realApi)) {
     if (`${name}Sync` in realApi) overrides[name] = withCallback(pool, realApi[`${name}Sync`] as AnyFunction);
     if (!(`create${name}` in realApi)) continue;
-    overrides[`create${name}`] = (options: unknown) => useSimulatedPool(pool, Reflect.construct(value as AnyFunction, [options]));
+    overrides[`create${name}`] = (options: unknown) =>
+      useSimulatedPool(pool, Reflect.construct(value as AnyFunction, [options]));
     overrides[name] = new Proxy(value as AnyFunction, {
       construct: (kind, args, target) => useSimulatedPool(pool, Reflect.construct(kind, args, target)),
       apply: (kind, self, args) => useSimulatedPool(pool, Reflect.apply(kind, self, args) ?? self),

@@ -85,11 +85,14 @@ describe('asynchronous members', () => {
       .workload(direct('notes', 'none', ({ draw }) => ({ f: draw(2) === 0 ? 'add' : 'read', key: '', value: null })))
       .check(fewNotes);
     let recorder: StoryRecorder<ProtocolTypes> | null = null;
-    const onBegin = (startedRun: unknown): void => void (recorder = new StoryRecorder(startedRun as Run<ProtocolTypes>));
+    const onBegin = (startedRun: unknown): void =>
+      void (recorder = new StoryRecorder(startedRun as Run<ProtocolTypes>));
     expect((await play(countingScenario, 1, { onBegin })).violation?.rule).toBe('Few');
     const storyRecorder = recorder as unknown as StoryRecorder<ProtocolTypes>;
     storyRecorder.observe();
-    const kinds = causalSlice(storyRecorder.steps).flatMap(({ event }) => (event.type === 'received' ? event.message.kind : []));
+    const kinds = causalSlice(storyRecorder.steps).flatMap(({ event }) =>
+      event.type === 'received' ? event.message.kind : [],
+    );
     expect(kinds.filter((kind) => kind === 'note').length).toBeGreaterThan(1);
   });
 

@@ -44,8 +44,13 @@ test('fails with the seed, the report and a rerun command, and prints the violat
   expect(message).toContain(`POLDER_SEED=${seed} npx vitest run seats.test.ts -t 'one'\\''s seat \\(1\\)$'`);
   expect(readdirSync(out)).toEqual([`seats-one-s-seat-1-${seed}.trace.json`]);
   expect(errorSpy).toHaveBeenCalledWith(expect.stringContaining(`Seed ${seed} violates the invariant "Once"`));
-  const nodeTestResult = simulate({ scenario: buggyShop, out, shrinkForMs: 0 })({ name: 'once', filePath: resolve('a b.mjs') });
-  expect(await getFailureMessage(nodeTestResult)).toMatch(/POLDER_SEED=\d+ node .*--test-name-pattern='\^once\$' 'a b.mjs'/);
+  const nodeTestResult = simulate({ scenario: buggyShop, out, shrinkForMs: 0 })({
+    name: 'once',
+    filePath: resolve('a b.mjs'),
+  });
+  expect(await getFailureMessage(nodeTestResult)).toMatch(
+    /POLDER_SEED=\d+ node .*--test-name-pattern='\^once\$' 'a b.mjs'/,
+  );
 });
 
 test('POLDER_SEED reproduces the failure with and without its trace, and passes once the bug is fixed', async () => {
@@ -95,7 +100,9 @@ test('fails if the test times out, or if every seed is inconclusive', async () =
   const timedOutResult = simulate({ scenario: correctShop })({ signal: AbortSignal.abort() });
   expect(await getFailureMessage(timedOutResult)).toMatch(/^OutOfTime: .* after 1 of 10 seeds.*timeout: \d+/);
   const undecidedScenario = correctShop.check(check('Unsure', () => ({ result: 'unknown', sentence: 'too hard' })));
-  expect(await getFailureMessage(simulate({ scenario: undecidedScenario, seeds: 1 })())).toMatch(/^NothingShown: .*Unsure: too hard/);
+  expect(await getFailureMessage(simulate({ scenario: undecidedScenario, seeds: 1 })())).toMatch(
+    /^NothingShown: .*Unsure: too hard/,
+  );
 });
 
 test('warns of faults that never happened', async () => {
@@ -125,7 +132,7 @@ test('`run` names an earlier violation if a later seed cannot run', async () => 
   );
 });
 
-test("lists the violation first, even if Vitest timed out before the failure report was ready", async () => {
+test('lists the violation first, even if Vitest timed out before the failure report was ready', async () => {
   const onTestFailed = vi.fn();
   const outcome = getFailureMessage(simulate({ scenario: buggyShop, out })({ ...VITEST_CONTEXT, onTestFailed }));
   const result = { errors: [{ message: 'Test timed out in 5000ms.' }] };

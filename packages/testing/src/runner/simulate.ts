@@ -73,10 +73,10 @@ interface Test {
   /** The command that runs only this test, or null if the runner is unknown. */
   readonly command: string | null;
   /** The flags that attach a debugger to that command. */
-  readonly debugging: string;
+  readonly debugFlags: string;
   readonly signal: AbortSignal;
   /** Returns the real time until the runner's timeout. */
-  readonly leftMs: () => number;
+  readonly remainingMs: () => number;
 }
 
 type Settings = Required<SimulateOptions<ProtocolTypes>>;
@@ -171,14 +171,17 @@ function parseSettings(options: object, otherNames: readonly string[]): Required
   return settings;
 }
 
-function describeTest({ signal = new AbortController().signal, task, name, filePath }: TestContext, scenario: string): Test {
+function describeTest(
+  { signal = new AbortController().signal, task, name, filePath }: TestContext,
+  scenario: string,
+): Test {
   const title = task?.name ?? name ?? scenario;
   const path = task?.file.filepath ?? filePath;
   const file = path === undefined ? '' : relative('', path);
   const pattern = title.replace(/[\\^$.*+?()[\]{}|/]/g, '\\$&');
   // The real time at which Vitest times out. A timeout of 0 means no timeout.
   const endMs = realTimeMs() + (task?.timeout || Number.POSITIVE_INFINITY);
-  const [command, debugging] =
+  const [command, debugFlags] =
     task === undefined
       ? [
           `node ${nodeFlags()}--test-name-pattern=${shellQuote(`^${pattern}$`)} ${shellQuote(file)}`,
@@ -189,9 +192,9 @@ function describeTest({ signal = new AbortController().signal, task, name, fileP
     name: title,
     file,
     command: file === '' ? null : command,
-    debugging,
+    debugFlags,
     signal,
-    leftMs: () => endMs - realTimeMs(),
+    remainingMs: () => endMs - realTimeMs(),
   };
 }
 
@@ -221,7 +224,7 @@ async function search(settings: Settings, test: Test): Promise<void> {
   const report = await run(scenario, {
     seeds,
     from,
-    onSeed: ({ violation }) => violation === null && !test.signal.aborted && test.leftMs() > 0,
+    onSeed: ({ violation }) => violation === null && !test.signal.aborted && test.remainingMs() > 0,
   });
   const [violation] = traceable(report);
   if (violation !== undefined) {
@@ -230,7 +233,8 @@ async function search(settings: Settings, test: Test): Promise<void> {
     const { trace } = await record(scenario, violation.seed);
     throw createFailureError(await saveAndShrink(settings, test, trace as Trace), settings, test);
   }
-  if (report.violations.length > 0) throw new PolderError('RuleBroken', report.violations.map(formatHeadline).join('\n'));
+  if (report.violations.length > 0)
+    throw new PolderError('RuleBroken', report.violations.map(formatHeadline).join('\n'));
   if (report.seeds < seeds) {
     const neededMs = Math.ceil(((realTimeMs() - startedMs) * seeds) / report.seeds / 1_000) * 3_000;
     const advice = `Run fewer seeds, or give the test more time: test(name, { timeout: ${neededMs} }, simulate(…))`;
@@ -292,7 +296,7 @@ async function saveAndShrink(settings: Settings, test: Test, trace: Trace): Prom
     }
   };
   save(trace);
-  const forMs = Math.min(settings.shrinkForMs, test.leftMs() / 2);
+  const forMs = Math.min(settings.shrinkForMs, test.remainingMs() / 2);
   const finding = await investigate(settings.scenario, trace, {
     forMs,
     signal: test.signal,
@@ -312,7 +316,7 @@ function createFailureError({ trace, report, story }: Finding, settings: Setting
     '',
     `${existsSync(path) ? `The trace is ${path}. ` : ''}Repeat the run with:`,
     `  POLDER_SEED=${seed} ${test.command ?? 'and the command that runs this test'}`,
-    `To stop in the debugger before the last step of the story, add ${test.debugging}.`,
+    `To stop in the debugger before the last step of the story, add ${test.debugFlags}.`,
   ];
   return new PolderError('RuleBroken', message.join('\n'));
 }

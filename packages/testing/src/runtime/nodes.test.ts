@@ -44,7 +44,11 @@ function createSetWorkload(request: string, element: string, elements: string): 
         };
       }
       return done(
-        f === 'add' ? value : Array.isArray(response) ? response : ((response as Record<string, Json>)[elements] as Json),
+        f === 'add'
+          ? value
+          : Array.isArray(response)
+            ? response
+            : ((response as Record<string, Json>)[elements] as Json),
       );
     },
   };

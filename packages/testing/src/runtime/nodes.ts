@@ -19,7 +19,11 @@ type Request = Intent | Body;
 
 /** Creates a protocol whose members run this program, for `scenario`. */
 export function nodes<State = unknown>(nodesOptions: NodesOptions<State>): AsyncProtocol<ProgramTypes<Request>> {
-  checkProtocolOptions(nodesOptions, 'program', "nodes({ name: 'echo', members: 3, program: (node) => node.on('echo', …) })");
+  checkProtocolOptions(
+    nodesOptions,
+    'program',
+    "nodes({ name: 'echo', members: 3, program: (node) => node.on('echo', …) })",
+  );
   const { program, ...options } = nodesOptions;
   return programs<Request, State>({
     ...options,
@@ -102,7 +106,11 @@ function send(host: Host, dest: string, body: Body, receive: (src: string, body:
  * Responds to a client with the reply's `value` field. Without that field, it responds with all the reply's fields, or
  * echoes the operation's value if there are none.
  */
-function respondToClient(host: Host, pendingValues: Map<number, Json>, { type, in_reply_to: id = 0, ...fields }: Body): void {
+function respondToClient(
+  host: Host,
+  pendingValues: Map<number, Json>,
+  { type, in_reply_to: id = 0, ...fields }: Body,
+): void {
   const { value = Object.keys(fields).length === 0 ? (pendingValues.get(id) ?? null) : fields } = fields;
   pendingValues.delete(id);
   if (type !== 'error') return host.answer(id, { completion: 'ok', value });

@@ -8,7 +8,12 @@ const { checkArgument, FUNCTION, openFields, POSITIVE } = argumentChecks;
 
 /** Throws `InvalidArgument` unless the options have a positive `members` and a function under the key `codeOption`. */
 export function checkProtocolOptions(options: unknown, codeOption: string, usage: string): void {
-  checkArgument(openFields({ members: POSITIVE, [codeOption]: FUNCTION }, 'members', codeOption), options, 'options', usage);
+  checkArgument(
+    openFields({ members: POSITIVE, [codeOption]: FUNCTION }, 'members', codeOption),
+    options,
+    'options',
+    usage,
+  );
 }
 
 /** The types of requests, outcomes and status of asynchronous members. */

@@ -13,8 +13,8 @@ interface Exchange {
   from: { readonly address: string | undefined; readonly port: number | undefined } | null;
   readonly callSite: CallSite;
   readonly line: string;
-  readonly asked: Message;
-  answer: Message | null;
+  readonly request: Message;
+  response: Message | null;
 }
 
 /** A request or response that is being written. */
@@ -37,7 +37,8 @@ export function watchHttp(tracer: Tracer): () => void {
     'http.server.request.start': (message: unknown) => {
       const { request, response } = message as { request: IncomingMessage; response: ServerResponse };
       const callSite = tracer.callSite();
-      if (callSite !== null) onReceived(tracer, callSite, request, response, takeMatchingRequest(inFlight, request, callSite));
+      if (callSite !== null)
+        onReceived(tracer, callSite, request, response, takeMatchingRequest(inFlight, request, callSite));
     },
   };
   for (const [name, listener] of Object.entries(listeners)) subscribe(name, listener);
@@ -52,7 +53,7 @@ function onSending(tracer: Tracer, callSite: CallSite, request: ClientRequest): 
   const asked = trackOutgoing(request, (data) =>
     tracer.report(callSite, { type: 'request', action: 'send', peer, line, data }, { isFollowed: true }),
   );
-  const exchange: Exchange = { from: null, callSite, line, asked, answer: null };
+  const exchange: Exchange = { from: null, callSite, line, request: asked, response: null };
   const received = { type: 'response', action: 'receive', peer, line } as const;
   let isFinished = false;
   const onError = ({ code, name }: { readonly code?: unknown; readonly name?: unknown }): void => {
@@ -68,7 +69,7 @@ function onSending(tracer: Tracer, callSite: CallSite, request: ClientRequest): 
   };
   const onResponse = ({ statusCode: status = 0 }: IncomingMessage, data: Uint8Array | string): void => {
     // If the server does not use Node's HTTP, only the response shows that the request arrived.
-    tracer.report(callSite, { ...received, status, data }, { sent: (exchange.answer ?? asked).report() });
+    tracer.report(callSite, { ...received, status, data }, { sent: (exchange.response ?? asked).report() });
   };
   // Intercept `destroy`, because the `error` event is emitted only after the program has continued.
   interceptMethod(request, 'destroy', (error) => error && onError(error));
@@ -101,8 +102,8 @@ function onReceived(
     from?.task.byClient === true ? 'the client' : (from?.incarnation.name ?? String(request.socket.remoteAddress));
   const task = tracer.newTask(from?.task.operation);
   onArrival(request, task, (body) => {
-    const action = { type: 'request', action: 'receive', peer, line, data: exchange?.asked.body() ?? body } as const;
-    tracer.report({ incarnation, task, lines: [] }, action, { sent: exchange?.asked.report() });
+    const action = { type: 'request', action: 'receive', peer, line, data: exchange?.request.body() ?? body } as const;
+    tracer.report({ incarnation, task, lines: [] }, action, { sent: exchange?.request.report() });
   });
   // Node calls the program's handler next, and the listeners for the body later.
   tracer.tasks.enterWith(task);
@@ -117,7 +118,7 @@ function onReceived(
       { isFollowed: exchange !== undefined },
     );
   });
-  if (exchange !== undefined) exchange.answer = answer;
+  if (exchange !== undefined) exchange.response = answer;
 }
 
 /** Removes and returns the in-flight request that matches an incoming one, by its source port. */
@@ -159,7 +160,10 @@ function onArrival(message: IncomingMessage, task: Task, report: (body: Uint8Arr
 function trackOutgoing(message: OutgoingMessage, report: (body: Uint8Array) => number): Message {
   const chunks: Uint8Array[] = [];
   let actionNumber: number | null = null;
-  const tracked: Message = { body: () => Buffer.concat(chunks), report: () => (actionNumber ??= report(tracked.body())) };
+  const tracked: Message = {
+    body: () => Buffer.concat(chunks),
+    report: () => (actionNumber ??= report(tracked.body())),
+  };
   const collect = (chunk: unknown, encoding: unknown): void => {
     const validEncoding = Buffer.isEncoding(String(encoding)) ? (encoding as BufferEncoding) : 'utf8';
     if (chunk instanceof Uint8Array) chunks.push(Uint8Array.from(chunk));
@@ -186,7 +190,10 @@ function interceptMethod(target: object, name: string, observe: (...args: unknow
 }
 
 /** Routes each event of an emitter through `wrap`, which must call `emit` and return its result. */
-function interceptEvents(emitter: EventEmitter, wrap: (event: unknown, value: unknown, emit: () => boolean) => boolean): void {
+function interceptEvents(
+  emitter: EventEmitter,
+  wrap: (event: unknown, value: unknown, emit: () => boolean) => boolean,
+): void {
   const value = (...args: unknown[]): boolean =>
     wrap(args[0], args[1], () => Reflect.apply(Object.getPrototypeOf(emitter).emit, emitter, args));
   Object.defineProperty(emitter, 'emit', { value, configurable: true, writable: true });

@@ -52,7 +52,7 @@ export class SourceLines {
   }
 
   /** Inspects the stack of an error. */
-  of({ stack }: Error): StackInfo {
+  fromError({ stack }: Error): StackInfo {
     const frames = String(stack).matchAll(/^ +at (?:async )?(?:.*? \()?(.+:\d+:\d+)\)?$/gm);
     return this.#analyze([...frames].map(([, position = '']) => position));
   }
@@ -62,7 +62,7 @@ export class SourceLines {
    * queued statement from whichever call releases a connection, so a unique call that contains the statement's text
    * takes precedence.
    */
-  ofStatement(statement: string, sent: readonly SourceLine[]): readonly SourceLine[] {
+  locateStatement(statement: string, sent: readonly SourceLine[]): readonly SourceLine[] {
     const words = statement
       .replace(/ with \$1 = .*/s, '')
       .trim()
@@ -84,7 +84,9 @@ export class SourceLines {
   #analyze(positions: readonly string[], running = positions.length, callers: readonly SourceLine[] = []): StackInfo {
     const frames = positions.map((position) => this.#frameAt(position));
     const programLines = [...frames.filter((frame) => typeof frame === 'object'), ...callers];
-    const lines = programLines.filter(({ file, line }, i) => programLines.findIndex((it) => it.file === file && it.line === line) === i);
+    const lines = programLines.filter(
+      ({ file, line }, i) => programLines.findIndex((it) => it.file === file && it.line === line) === i,
+    );
     const isRunning = frames.slice(0, running).some((frame) => typeof frame === 'object');
     const isDirect = isRunning && typeof frames.find((frame) => frame !== 'simulator') === 'object';
     return { lines: lines.slice(0, MAX_LINES), isDirect, isRunning };

@@ -41,7 +41,11 @@ beforeAll(async () => {
   getStory = async (operations = () => []) => {
     const operationLimitCheck = check('Few', (history) => {
       const completions = history.filter(({ type }) => type === 'ok');
-      return { result: completions.length > 10 ? 'invalid' : 'valid', sentence: '', operations: operations(completions) ?? [] };
+      return {
+        result: completions.length > 10 ? 'invalid' : 'valid',
+        sentence: '',
+        operations: operations(completions) ?? [],
+      };
     });
     return (await tellRun(busyScenario.check(operationLimitCheck), 1)).story;
   };

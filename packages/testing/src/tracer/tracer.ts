@@ -135,12 +135,7 @@ export class Tracer {
         const [callSite, info] = [this.callSite(), this.#promises.get(promise)];
         if (info !== undefined && callSite?.isRunning === true) info.settledAt = callSite.lines;
         const response = this.#response;
-        if (
-          info !== undefined &&
-          response !== null &&
-          callSite?.task === response.task &&
-          info.task !== response.task
-        )
+        if (info !== undefined && response !== null && callSite?.task === response.task && info.task !== response.task)
           response.waiter = info;
       },
       before: (promise) => {
@@ -193,7 +188,7 @@ export class Tracer {
     // Only the last statement is reattributed. Earlier ones were pipelined or used callbacks, and stay with their
     // sender.
     for (const { number, statement } of orphans.splice(0).slice(-1)) {
-      const lines = this.#lines.ofStatement(statement, waiter.lines);
+      const lines = this.#lines.locateStatement(statement, waiter.lines);
       this.#incarnation?.report({ type: 'attributed', number, operation: waiter.task.operation, lines });
     }
   }
@@ -223,14 +218,14 @@ export class Tracer {
 
   #onStatement(callSite: CallSite, deed: Extract<RawAction, { type: 'command' }>): void {
     const statement = Buffer.from(deed.data).toString();
-    const number = this.report({ ...callSite, lines: this.#lines.ofStatement(statement, callSite.lines) }, deed);
+    const number = this.report({ ...callSite, lines: this.#lines.locateStatement(statement, callSite.lines) }, deed);
     callSite.task.orphans?.push({ number, statement });
   }
 
   /** Reports an uncaught error. */
   onThrown(error: unknown): void {
     const callSite = this.callSite();
-    const lines = error instanceof Error ? this.#lines.of(error).lines : [];
+    const lines = error instanceof Error ? this.#lines.fromError(error).lines : [];
     const data = error instanceof Error ? `${error.name}: ${error.message}` : String(error);
     if (callSite !== null) this.report(lines.length > 0 ? { ...callSite, lines } : callSite, { type: 'throw', data });
   }

@@ -72,8 +72,11 @@ export function batchContract(name: string, start: () => Promise<ProxiedServer>)
     });
 
     it('after a lost response, writes have an unknown outcome and reads are retried', async () => {
-      server.proxy.loseAnswerTo('lost value');
-      const results = await Promise.allSettled([store.put('lost', 'lost value', LONG_TIMEOUT), store.get('lost', LONG_TIMEOUT)]);
+      server.proxy.dropResponseTo('lost value');
+      const results = await Promise.allSettled([
+        store.put('lost', 'lost value', LONG_TIMEOUT),
+        store.get('lost', LONG_TIMEOUT),
+      ]);
       expect(results).toMatchObject([
         { reason: { code: 'Unknown', outcome: 'unknown' } },
         { status: 'fulfilled', value: { entry: { text: 'lost value' } } },
@@ -83,8 +86,11 @@ export function batchContract(name: string, start: () => Promise<ProxiedServer>)
     it('each call in a batch honors its own timeout and signal', async () => {
       const aborted = store.put('own', '1', { signal: AbortSignal.abort() });
       await expect(aborted).rejects.toMatchObject({ code: 'Aborted', outcome: 'notApplied' });
-      server.proxy.swallow();
-      const [late, patient] = await Promise.allSettled([store.get('own', { timeout: 50 }), store.get('own', LONG_TIMEOUT)]);
+      server.proxy.blackhole();
+      const [late, patient] = await Promise.allSettled([
+        store.get('own', { timeout: 50 }),
+        store.get('own', LONG_TIMEOUT),
+      ]);
       expect([late.status, patient.status]).toEqual(['rejected', 'fulfilled']);
     });
   });

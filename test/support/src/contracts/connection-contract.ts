@@ -72,7 +72,8 @@ export function connectionContract(name: string, start: () => Promise<ProxiedSer
         connect(['http://10.0.0.1:1', 'https://10.0.0.1:1']),
         connect(['10.0.0.1:1'], { user: { name: 'ann' }, passwort: 'x' } as never),
       ];
-      for (const call of invalidCalls) expect(await failureOf(call)).toMatchObject({ code: 'Misused', outcome: 'notApplied' });
+      for (const call of invalidCalls)
+        expect(await failureOf(call)).toMatchObject({ code: 'Misused', outcome: 'notApplied' });
     });
 
     it('reports requests that the server rejects as notApplied', async () => {
@@ -95,9 +96,9 @@ export function connectionContract(name: string, start: () => Promise<ProxiedSer
       await using store = await openStore({ onConnection: (event: ConnectionEvent) => events.push(event) });
       await store.put('lost', '1');
       const { proxy } = server;
-      proxy.loseAnswerTo('lost');
+      proxy.dropResponseTo('lost');
       expect((await store.get('lost', LONG_TIMEOUT)).entry?.text).toBe('1');
-      proxy.loseAnswerTo('new value');
+      proxy.dropResponseTo('new value');
       const error = await failureOf(store.put('lost', 'new value', LONG_TIMEOUT));
       expect(error).toMatchObject({ code: 'Unknown', outcome: 'unknown' });
       expect((await store.get('lost', LONG_TIMEOUT)).entry?.text).toBe('new value');
@@ -108,7 +109,7 @@ export function connectionContract(name: string, start: () => Promise<ProxiedSer
     it('reconnects when the server stops responding', async () => {
       await using store = await openStore();
       await store.put('silent', '1');
-      server.proxy.swallow();
+      server.proxy.blackhole();
       expect((await store.get('silent', LONG_TIMEOUT)).entry?.text).toBe('1');
       await store.put('silent', '2', LONG_TIMEOUT);
     });
@@ -133,7 +134,7 @@ export function connectionContract(name: string, start: () => Promise<ProxiedSer
         code: 'Aborted',
         outcome: 'notApplied',
       });
-      server.proxy.swallow();
+      server.proxy.blackhole();
       const controller = new AbortController();
       const call = store.put('a', '1', { signal: controller.signal });
       setImmediate(() => setImmediate(() => controller.abort()));
@@ -168,7 +169,7 @@ export function connectionContract(name: string, start: () => Promise<ProxiedSer
     const deadPort = await freePort();
     const dead = `127.0.0.1:${deadPort}`;
     const proxy = await FaultyProxy.start(deadPort);
-    proxy.refuses = () => true;
+    proxy.shouldReject = () => true;
     const error = await failureOf(connect([proxy.address, dead], { timeout: 500 }));
     expect(error).toMatchObject({ code: 'NoAnswer', outcome: 'notApplied' });
     expect([...(error.endpoints?.keys() ?? [])].toSorted()).toEqual([proxy.address, dead].toSorted());

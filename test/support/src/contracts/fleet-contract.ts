@@ -3,7 +3,7 @@
 import type { Held } from '@polder/client';
 import { sharedBreaker } from '@polder/resilience';
 import { expect } from 'vitest';
-import { type StartWorld, createTestFunction } from './world.ts';
+import { createTestFunction, type StartWorld } from './world.ts';
 
 export function fleetContract(start: StartWorld): void {
   const it = createTestFunction(start);

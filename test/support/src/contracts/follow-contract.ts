@@ -1,7 +1,7 @@
 import type { Entry } from '@polder/client';
 import { expect } from 'vitest';
 import { putBinary } from './binary-keys.ts';
-import { type StartWorld, createTestFunction } from './world.ts';
+import { createTestFunction, type StartWorld } from './world.ts';
 
 function formatState(state: ReadonlyMap<string, Entry> | undefined): string {
   return [...(state ?? [])].map(([key, { text }]) => `${key}=${text}`).join(' ');

@@ -3,7 +3,7 @@
 import type { Job, JobEnd } from '@polder/client';
 import { expect } from 'vitest';
 import { isEmpty, work } from './queue-contract.ts';
-import { SkippingClock, type StartWorld, createTestFunction } from './world.ts';
+import { createTestFunction, SkippingClock, type StartWorld } from './world.ts';
 
 export function jobContract(start: StartWorld): void {
   const it = createTestFunction(start);

@@ -1,6 +1,6 @@
 import type { Held } from '@polder/client';
 import { expect } from 'vitest';
-import { SkippingClock, type StartWorld, createTestFunction } from './world.ts';
+import { createTestFunction, SkippingClock, type StartWorld } from './world.ts';
 
 const untilAborted = (signal: AbortSignal): Promise<void> =>
   new Promise((resolve) => {

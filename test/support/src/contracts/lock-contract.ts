@@ -1,6 +1,12 @@
 import { type Held, put, type Store } from '@polder/client';
 import { expect } from 'vitest';
-import { withLostResponses, type ContractContext, SkippingClock, type StartWorld, createTestFunction } from './world.ts';
+import {
+  type ContractContext,
+  createTestFunction,
+  SkippingClock,
+  type StartWorld,
+  withLostResponses,
+} from './world.ts';
 
 /** Returns the lease of the only key under `name/`. */
 async function getLease(store: Store, name: string): Promise<bigint> {
@@ -104,7 +110,8 @@ export function lockContract(start: StartWorld): void {
   });
 
   const interferences = {
-    'revokes its lease': async ({ world }: ContractContext, store: Store) => world.revoke(await getLease(store, 'index')),
+    'revokes its lease': async ({ world }: ContractContext, store: Store) =>
+      world.revoke(await getLease(store, 'index')),
     'deletes its key': async (_: ContractContext, store: Store) => void (await store.delete({ prefix: 'index/' })),
   };
   for (const [what, interfere] of Object.entries(interferences)) {
@@ -124,8 +131,9 @@ export function lockContract(start: StartWorld): void {
 
   it('tolerates lost responses', async (scene) => {
     let calls = 0;
-    const change = (store: Parameters<typeof withLostResponses>[0]) => withLostResponses(store, () => calls++ % 2 === 0);
-    const [a, b] = [await scene.open({ change }), await scene.open({ change })];
+    const wrapStore = (store: Parameters<typeof withLostResponses>[0]) =>
+      withLostResponses(store, () => calls++ % 2 === 0);
+    const [a, b] = [await scene.open({ wrapStore }), await scene.open({ wrapStore })];
     const tokens: number[] = [];
     for (const store of [a, b, a, b]) {
       const held = await store.lock('index');

@@ -18,7 +18,7 @@ export function loginContract(name: string, start: () => Promise<ProxiedServer>)
       server = await start();
       preAuthStore = await openStore({ user: ANN });
       await preAuthStore.put('a/early', '1');
-      await server.guard();
+      await server.enableAuth();
     });
     afterAll(async () => {
       await preAuthStore.close();
@@ -48,12 +48,12 @@ export function loginContract(name: string, start: () => Promise<ProxiedServer>)
       await using store = await openStore({ user: ANN });
       await using lease = await store.lease({ ttl: '6s' });
       await store.put('a/leased', '1', { lease });
-      await server.forgetLogins();
+      await server.invalidateTokens();
       const { revision } = await store.put('a/x', '1', LONG_TIMEOUT);
-      await server.forgetLogins();
+      await server.invalidateTokens();
       const changes = store.watch('a/x', { from: revision })[Symbol.asyncIterator]();
       expect((await changes.next()).value).toMatchObject({ entry: { text: '1' } });
-      await server.forgetLogins();
+      await server.invalidateTokens();
       await store.put('a/x', '2', LONG_TIMEOUT);
       expect((await changes.next()).value).toMatchObject({ entry: { text: '2' } });
       await changes.return?.();
@@ -63,12 +63,12 @@ export function loginContract(name: string, start: () => Promise<ProxiedServer>)
     it('also works on an endpoint discovered through the member list', async () => {
       await using store = await openStore({ user: ANN });
       const { revision } = await store.put('a/x', '1', LONG_TIMEOUT);
-      server.proxy.refuses = () => true;
+      server.proxy.shouldReject = () => true;
       server.proxy.disconnect();
       try {
         expect((await store.get('a/x', LONG_TIMEOUT)).entry).toMatchObject({ text: '1', revision });
       } finally {
-        server.proxy.refuses = () => false;
+        server.proxy.shouldReject = () => false;
       }
     });
   });

@@ -2,7 +2,13 @@
 import type { Job, JobEnd, Queue, Store } from '@polder/client';
 import { describe, expect } from 'vitest';
 import { isEmpty, work } from './queue-contract.ts';
-import { withLostResponses, type ContractContext, SkippingClock, type StartWorld, createTestFunction } from './world.ts';
+import {
+  type ContractContext,
+  createTestFunction,
+  SkippingClock,
+  type StartWorld,
+  withLostResponses,
+} from './world.ts';
 
 const HOUR = 3_600_000;
 const MISUSED = { code: 'Misused' };
@@ -35,7 +41,7 @@ export function managementContract(start: StartWorld): void {
 }
 
 /** Opens a client whose wall clock is behind. */
-export function openInThePast(scene: ContractContext, agoMs: number): Promise<Store> {
+export function openStoreWithClockBehind(scene: ContractContext, agoMs: number): Promise<Store> {
   const clock = new SkippingClock(scene.world.clock);
   clock.wallMs = () => scene.world.clock.wallMs() - agoMs;
   return scene.open({ clock });
@@ -46,7 +52,12 @@ function reject(): Promise<never> {
 }
 
 /** Adds jobs whose value is their id, and lets them fail. */
-async function addFailedJobs(scene: ContractContext, store: Store, ids: readonly string[], rules: JobOptions = {}): Promise<void> {
+async function addFailedJobs(
+  scene: ContractContext,
+  store: Store,
+  ids: readonly string[],
+  rules: JobOptions = {},
+): Promise<void> {
   const queue = store.queue('mail');
   await queue.addAll(ids.map((id) => ({ ...rules, id, value: id })));
   await work(scene, store, reject, () => isEmpty(store), { attempts: 1, concurrency: 16 });
@@ -159,7 +170,7 @@ function largeBulkContract(it: Test): void {
       ['day', 24 * HOUR],
       ['now', 0],
     ] as const) {
-      await addFailedJobs(scene, await openInThePast(scene, agoMs), [id]);
+      await addFailedJobs(scene, await openStoreWithClockBehind(scene, agoMs), [id]);
     }
     const store = await scene.open();
     await store.put('queues/mail/failed/legacy', '{"value":1,"error":"no"}');
@@ -215,7 +226,7 @@ function largeBulkContract(it: Test): void {
     const store = await scene.open();
     await addFailedJobs(scene, store, ['A', 'B'], { key: 'ann' });
     let losses = 1;
-    const lossy = await scene.open({ change: (basic) => withLostResponses(basic, () => losses-- > 0) });
+    const lossy = await scene.open({ wrapStore: (basic) => withLostResponses(basic, () => losses-- > 0) });
     await Promise.allSettled([lossy.queue('mail').retryAll()]);
     await lossy.queue('mail').retryAll();
     expect(await drain(scene, store)).toEqual(['A', 'B']);
@@ -257,7 +268,7 @@ function replaceContract(it: Test, rules: JobOptions): void {
     let writes = 0;
     const [a, b] = [
       await scene.open(),
-      await scene.open({ change: (basic) => withLostResponses(basic, () => ++writes === 2) }),
+      await scene.open({ wrapStore: (basic) => withLostResponses(basic, () => ++writes === 2) }),
     ];
     const replace = (store: Store, value: number) =>
       store.queue('mail').add(value, { ...rules, id: 'A', replace: true });

@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net';
 import { type BasicStore, put, type Store } from '@polder/client';
 import { queueMetrics, queuePage } from '@polder/client/queue-page';
 import { afterAll, describe, expect } from 'vitest';
-import { type ContractContext, SkippingClock, type StartWorld, createTestFunction } from './world.ts';
+import { type ContractContext, createTestFunction, SkippingClock, type StartWorld } from './world.ts';
 
 interface Reply {
   readonly status: number;
@@ -66,7 +66,13 @@ export async function press(send: SendRequest, page: Reply, label: string): Prom
 }
 
 /** Adds a job and runs a worker that fails it permanently. */
-async function addFailedJob(scene: ContractContext, store: Store, name: string, id: string, error: Error): Promise<void> {
+async function addFailedJob(
+  scene: ContractContext,
+  store: Store,
+  name: string,
+  id: string,
+  error: Error,
+): Promise<void> {
   const queue = store.queue(name);
   await queue.add({ to: id }, { id });
   const stop = new AbortController();
@@ -248,27 +254,30 @@ function sizeContract(start: StartWorld, serve: Serve): void {
 }
 
 function metricsContract(start: StartWorld): void {
-  createTestFunction(start)('gives the counts as Prometheus text, in which only ready jobs have an age', async (scene) => {
-    const clock = new SkippingClock(scene.world.clock);
-    clock.skip(-3_600_000);
-    const anHourAgo = await scene.open({ clock });
-    await anHourAgo.queue('mail').add(1, { priority: 'low' });
-    await anHourAgo.queue('say "\\\n').add(1, { after: '2h' });
-    const store = await scene.open();
-    await store.queue('mail').add(2);
-    await store.queue('mail').pause();
-    await storeFailed(store, 'mail', ['x', 'y', 'z']);
-    const text = await queueMetrics(store)();
-    const lines = text.split('\n');
-    expect(lines.filter((line) => line.includes('"mail"'))).toEqual([
-      'polder_queue_waiting_jobs{queue="mail"} 2',
-      'polder_queue_running_jobs{queue="mail"} 0',
-      'polder_queue_failed_jobs{queue="mail"} 3',
-      expect.stringMatching(/^polder_queue_oldest_ready_job_age_seconds\{queue="mail"\} 3[5-9]\d\d(\.\d+)?$/),
-      'polder_queue_workers{queue="mail"} 0',
-      'polder_queue_paused{queue="mail"} 1',
-    ]);
-    expect(lines).toContain('polder_queue_oldest_ready_job_age_seconds{queue="say \\"\\\\\\n"} 0');
-    expect([lines[1], lines.at(-1)]).toEqual(['# TYPE polder_queue_waiting_jobs gauge', '']);
-  });
+  createTestFunction(start)(
+    'gives the counts as Prometheus text, in which only ready jobs have an age',
+    async (scene) => {
+      const clock = new SkippingClock(scene.world.clock);
+      clock.skip(-3_600_000);
+      const anHourAgo = await scene.open({ clock });
+      await anHourAgo.queue('mail').add(1, { priority: 'low' });
+      await anHourAgo.queue('say "\\\n').add(1, { after: '2h' });
+      const store = await scene.open();
+      await store.queue('mail').add(2);
+      await store.queue('mail').pause();
+      await storeFailed(store, 'mail', ['x', 'y', 'z']);
+      const text = await queueMetrics(store)();
+      const lines = text.split('\n');
+      expect(lines.filter((line) => line.includes('"mail"'))).toEqual([
+        'polder_queue_waiting_jobs{queue="mail"} 2',
+        'polder_queue_running_jobs{queue="mail"} 0',
+        'polder_queue_failed_jobs{queue="mail"} 3',
+        expect.stringMatching(/^polder_queue_oldest_ready_job_age_seconds\{queue="mail"\} 3[5-9]\d\d(\.\d+)?$/),
+        'polder_queue_workers{queue="mail"} 0',
+        'polder_queue_paused{queue="mail"} 1',
+      ]);
+      expect(lines).toContain('polder_queue_oldest_ready_job_age_seconds{queue="say \\"\\\\\\n"} 0');
+      expect([lines[1], lines.at(-1)]).toEqual(['# TYPE polder_queue_waiting_jobs gauge', '']);
+    },
+  );
 }

@@ -1,6 +1,12 @@
 import { type Job, put, type Store, type Transaction } from '@polder/client';
 import { expect } from 'vitest';
-import { withLostResponses, type ContractContext, SkippingClock, type StartWorld, createTestFunction } from './world.ts';
+import {
+  type ContractContext,
+  createTestFunction,
+  SkippingClock,
+  type StartWorld,
+  withLostResponses,
+} from './world.ts';
 
 /** Runs a worker until `isDone` returns true, and returns the job ids in start order. */
 export async function work(
@@ -448,7 +454,7 @@ export function queueContract(start: StartWorld): void {
 
   it('tolerates lost responses', async (scene) => {
     let calls = 0;
-    const store = await scene.open({ change: (store) => withLostResponses(store, () => calls++ % 2 === 0) });
+    const store = await scene.open({ wrapStore: (store) => withLostResponses(store, () => calls++ % 2 === 0) });
     const added: boolean[] = [];
     for (const id of ['1', '2', '3', '4']) added.push((await store.queue('mail').add(id, { id })).isNew);
     expect(added).toEqual([true, true, true, true]);

@@ -1,6 +1,12 @@
 import type { Entry, Store } from '@polder/client';
 import { expect } from 'vitest';
-import { withLostResponses, type ContractContext, SkippingClock, type StartWorld, createTestFunction } from './world.ts';
+import {
+  type ContractContext,
+  createTestFunction,
+  SkippingClock,
+  type StartWorld,
+  withLostResponses,
+} from './world.ts';
 
 async function getEntry(store: Store): Promise<Entry | null> {
   return (await store.get('services/api/1')).entry;
@@ -88,7 +94,7 @@ export function registerContract(start: StartWorld): void {
 
   it('tolerates lost responses', async (scene) => {
     let calls = 0;
-    const store = await scene.open({ change: (store) => withLostResponses(store, () => calls++ % 2 === 0) });
+    const store = await scene.open({ wrapStore: (store) => withLostResponses(store, () => calls++ % 2 === 0) });
     const registration = await store.register('api', '1', 0);
     for (const value of [1, 2, 3]) {
       await registration.update(value);

@@ -1,7 +1,7 @@
 import { type BasicStore, ClientError, del, get, key, put, type Store, type Transaction } from '@polder/client';
 import { expect } from 'vitest';
 import { putBinary } from './binary-keys.ts';
-import { type ContractContext, type StartWorld, createTestFunction } from './world.ts';
+import { type ContractContext, createTestFunction, type StartWorld } from './world.ts';
 
 const LONG_TIMEOUT = { timeout: '60s' };
 
@@ -198,7 +198,9 @@ export function transactContract(start: StartWorld): void {
   });
 
   it('with `once`, happens exactly once even if responses are lost and writes arrive late', async (scene) => {
-    const stores = await Promise.all([1, 2, 3].map(() => scene.open({ change: (store) => withUnknownOutcomes(scene, store) })));
+    const stores = await Promise.all(
+      [1, 2, 3].map(() => scene.open({ wrapStore: (store) => withUnknownOutcomes(scene, store) })),
+    );
     const adding = stores.map(async (store) => {
       for (let at = 0; at < 10; at++) await store.transact(increment, { ...LONG_TIMEOUT, once: true });
     });
@@ -216,7 +218,7 @@ export function transactContract(start: StartWorld): void {
 
   it('with `once`, aborted calls leak no deduplication keys', async (scene) => {
     let stop = new AbortController();
-    const change = (store: BasicStore): BasicStore => ({
+    const wrapStore = (store: BasicStore): BasicStore => ({
       ...bindMethods(store),
       txn: async (...input) => {
         const answer = await store.txn(...input);
@@ -225,7 +227,7 @@ export function transactContract(start: StartWorld): void {
         throw new ClientError('Aborted', 'unknown', 'The call was aborted, as the test asked.');
       },
     });
-    const store = await scene.open({ change });
+    const store = await scene.open({ wrapStore });
     for (let at = 0; at < 3; at++) {
       stop = new AbortController();
       const aborted = store.transact(increment, { once: true, signal: stop.signal });
@@ -237,7 +239,7 @@ export function transactContract(start: StartWorld): void {
 
   it('with `once`, says that the outcome is unknown if its lease has ended', async (scene) => {
     let isLost = false;
-    const change = (store: BasicStore): BasicStore => ({
+    const wrapStore = (store: BasicStore): BasicStore => ({
       ...bindMethods(store),
       txn: async (...input) => {
         const answer = await store.txn(...input);
@@ -248,10 +250,13 @@ export function transactContract(start: StartWorld): void {
         throw new ClientError('Unknown', 'unknown', 'The answer was lost, as the test asked.');
       },
     });
-    const store = await scene.open({ change });
+    const store = await scene.open({ wrapStore });
     await store.transact(increment, { once: true });
     isLost = true;
-    await expect(store.transact(increment, { once: true })).rejects.toMatchObject({ code: 'Unknown', outcome: 'unknown' });
+    await expect(store.transact(increment, { once: true })).rejects.toMatchObject({
+      code: 'Unknown',
+      outcome: 'unknown',
+    });
     expect(await store.transact(increment, { once: true })).toBe(3);
   });
 }

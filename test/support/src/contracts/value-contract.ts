@@ -1,5 +1,5 @@
 import { expect } from 'vitest';
-import { withLostResponses, type StartWorld, createTestFunction } from './world.ts';
+import { createTestFunction, type StartWorld, withLostResponses } from './world.ts';
 
 function parseLimit(json: unknown): number {
   if (typeof json !== 'number') throw new Error(`${JSON.stringify(json)} is no number`);
@@ -36,7 +36,10 @@ export function valueContract(start: StartWorld): void {
     await scene.until(() => errors.length === 2);
     expect(limit.value).toBe(2);
     expect(errors[0]).toBe('"none" is no number');
-    await expect(limit.update((current) => current + 1)).rejects.toMatchObject({ code: 'Conflict', outcome: 'notApplied' });
+    await expect(limit.update((current) => current + 1)).rejects.toMatchObject({
+      code: 'Conflict',
+      outcome: 'notApplied',
+    });
     expect((await store.get('limit')).entry?.text, 'a newer program may understand it').toBe('not JSON');
     await store.put('limit', '2');
     expect(await limit.update((current) => current + 1)).toBe(3);
@@ -64,8 +67,9 @@ export function valueContract(start: StartWorld): void {
 
   it('updates are never lost and never applied twice, even if responses are lost', async (scene) => {
     let calls = 0;
-    const change = (store: Parameters<typeof withLostResponses>[0]) => withLostResponses(store, () => calls++ % 5 === 4);
-    const stores = [await scene.open({ change }), await scene.open({ change }), await scene.open()];
+    const wrapStore = (store: Parameters<typeof withLostResponses>[0]) =>
+      withLostResponses(store, () => calls++ % 5 === 4);
+    const stores = [await scene.open({ wrapStore }), await scene.open({ wrapStore }), await scene.open()];
     await Promise.all(
       stores.map(async (store) => {
         const count = await store.value('count', { parse: parseLimit, initial: 0 });

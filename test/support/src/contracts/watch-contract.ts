@@ -68,7 +68,9 @@ export function watchContract(name: string, start: () => Promise<ProxiedServer>,
       for (const from of [first, revision]) {
         const error = await failureOf(take(store.watch('compacted', { from }), 1));
         expect(error).toMatchObject({ code: 'Compacted', from: revision + 1 });
-        expect(formatChanges(await take(store.watch('compacted', { from: error.from }), 1))).toEqual(['put compacted 2 last']);
+        expect(formatChanges(await take(store.watch('compacted', { from: error.from }), 1))).toEqual([
+          'put compacted 2 last',
+        ]);
       }
     });
 
@@ -78,16 +80,16 @@ export function watchContract(name: string, start: () => Promise<ProxiedServer>,
     });
 
     it('is cancelled on the server when its loop ends', async () => {
-      await expect.poll(() => server.watches()).toBe(0);
+      await expect.poll(() => server.countWatches()).toBe(0);
       const controller = new AbortController();
       const aborted = take(store.watch('ended', { signal: controller.signal }), 1);
       const broken = take(store.watch('ended/too'), 1);
-      await expect.poll(() => server.watches()).toBe(2);
+      await expect.poll(() => server.countWatches()).toBe(2);
       controller.abort();
       expect(await aborted).toEqual([]);
       await store.put('ended/too', '');
       await broken;
-      await expect.poll(() => server.watches()).toBe(0);
+      await expect.poll(() => server.countWatches()).toBe(0);
     });
 
     it('applies backpressure to the server while its reader is slow', async () => {

@@ -34,9 +34,9 @@ export class ContractContext {
     this.world = world;
   }
 
-  /** Opens a client. `change` may wrap its store, for example to drop responses. */
-  async open({ clock = this.world.clock, change = (store) => store }: ClientOptions = {}): Promise<Store> {
-    const store = await this.world.open(clock, change);
+  /** Opens a client. `wrapStore` may wrap its store, for example to drop responses. */
+  async open({ clock = this.world.clock, wrapStore = (store) => store }: ClientOptions = {}): Promise<Store> {
+    const store = await this.world.open(clock, wrapStore);
     this.#stores.push(store);
     return store;
   }
@@ -58,11 +58,13 @@ export class ContractContext {
 
 interface ClientOptions {
   readonly clock?: Clock;
-  readonly change?: (store: BasicStore) => BasicStore;
+  readonly wrapStore?: (store: BasicStore) => BasicStore;
 }
 
 /** Returns a `test` that gives each test a fresh store. */
-export function createTestFunction(start: StartWorld): (title: string, run: (scene: ContractContext) => Promise<void>) => void {
+export function createTestFunction(
+  start: StartWorld,
+): (title: string, run: (scene: ContractContext) => Promise<void>) => void {
   return (title, run) => {
     test(title, async () => {
       const scene = new ContractContext(await start());

@@ -86,17 +86,17 @@ export class ChaosProcess {
         break;
       case 'pauseProcess':
         if (!('SIGSTOP' in constants.signals)) return 'this system cannot pause processes';
-        if (this.isUp && !this.#process.paused) this.#process.pause();
+        if (this.isUp && !this.#process.isPaused) this.#process.pause();
         break;
       case 'resumeProcess':
-        if (this.#process.paused) this.#process.resume();
+        if (this.#process.isPaused) this.#process.resume();
         break;
       case 'cutOff':
         for (const [i, proxy] of this.#proxies.entries())
-          if (fault.members?.includes(i + 1) ?? true) proxy.set(fault.how);
+          if (fault.members?.includes(i + 1) ?? true) proxy.setCut(fault.how);
         break;
       case 'reconnect':
-        for (const proxy of this.#proxies) proxy.set(null);
+        for (const proxy of this.#proxies) proxy.setCut(null);
         break;
       case 'shiftClock':
         this.#clock = { driftPpm: fault.driftPpm, aheadMs: fault.aheadMs };
@@ -108,15 +108,15 @@ export class ChaosProcess {
 
   /** Clears all faults of the process. */
   repair(): void {
-    for (const proxy of this.#proxies) proxy.set(null);
+    for (const proxy of this.#proxies) proxy.setCut(null);
     this.#clock = UNSHIFTED_CLOCK;
     this.#sendState();
-    if (this.#process.paused) this.#process.resume();
+    if (this.#process.isPaused) this.#process.resume();
     this.#start();
   }
 
   /** Clears all faults of the process, and asks it to finish its work. */
-  end(): void {
+  requestFinish(): void {
     this.#isEnding = true;
     this.repair();
   }
@@ -187,13 +187,13 @@ export class TcpProxy {
   }
 
   /** Cuts the connections in the given mode, or restores them for null. */
-  set(cut: CutMode | null): void {
+  setCut(cut: CutMode | null): void {
     this.#cut = cut;
     for (const [downstream, upstream] of this.#pairs) this.#updatePipes(downstream, upstream);
   }
 
   close(): void {
-    this.set('reset');
+    this.setCut('reset');
     this.#server.close();
   }
 

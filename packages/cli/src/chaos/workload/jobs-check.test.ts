@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
-import { type Added, checkJobs, KINDS, type Stored } from './jobs-check.ts';
+import { type AddRecord, checkJobs, type FinalState, KINDS } from './jobs-check.ts';
 import type { WorkloadEvent } from './workload.ts';
 
 type UntimedEvent = Omit<WorkloadEvent, 'atMs'>;
 
-const addEvents = (type: UntimedEvent['type'], name: string, fields: Partial<Added> = {}): UntimedEvent[] =>
+const addEvents = (type: UntimedEvent['type'], name: string, fields: Partial<AddRecord> = {}): UntimedEvent[] =>
   [...new Set(['invoke', type] as const)].map((each) => {
     return { process: 'p1.1', type: each, f: 'add', value: { name, kind: 'plain', wallMs: 0, ...fields } };
   });
@@ -17,7 +17,7 @@ const writeEvent = (token: number, revision: number, type: UntimedEvent['type'] 
   return { process: 'p1.1', type, f: 'write', value: { token, revision } };
 };
 /** Returns the store's state after these jobs completed in this order. A name that is listed twice completed twice. */
-const completedState = (...names: string[]): Partial<Stored> => ({
+const completedState = (...names: string[]): Partial<FinalState> => ({
   done: new Map(
     names.map((name) => {
       return [name, { version: names.filter((each) => each === name).length, createRevision: names.indexOf(name) }];
@@ -28,29 +28,29 @@ const completedState = (...names: string[]): Partial<Stored> => ({
 const bulkAddEvents = (limit: number, ...names: string[]): UntimedEvent[] =>
   names
     .flatMap((name) => addEvents('ok', name, { kind: 'bulk', batch: 'batch', key: 'key 1', limit }))
-    x => onlyJobA.type.localeCompare(b.type));
+    .sort((a, b) => a.type.localeCompare(b.type));
 const holdsWithLimitThree = (...spans: [number, number][]): UntimedEvent[] =>
   spans.map(([fromMs, toMs]) => {
     return { ...holdEvent('p1.1', fromMs, toMs), value: { what: 'key 1', limit: 3, token: fromMs, fromMs, toMs } };
   });
 const onlyJobA = new Set(['a']);
 
-function check(untimedEvents: readonly UntimedEvent[], stored: Partial<Stored>) {
+function check(untimedEvents: readonly UntimedEvent[], stored: Partial<FinalState>) {
   const events = untimedEvents.map((event, atMs) => ({ ...event, atMs }));
   return checkJobs(
     { events, calm: [] },
-    { done: new Map(), orders: new Set(), left: new Set(), failed: new Set(), ...stored },
+    { done: new Map(), orders: new Set(), queued: new Set(), failed: new Set(), ...stored },
   );
 }
 
-test.each<[string, UntimedEvent[], Partial<Stored>]>([
+test.each<[string, UntimedEvent[], Partial<FinalState>]>([
   ['job a is lost', addEvents('ok', 'a'), {}],
   ['job a is lost', addEvents('info', 'a', { kind: 'transacted' }), { orders: onlyJobA }],
   ['job a is lost', [...addEvents('info', 'a'), { process: 'p2.1', type: 'ok', f: 'done', value: { name: 'a' } }], {}],
   ['job a is duplicated: it was done 2 times', addEvents('ok', 'a'), completedState('a', 'a')],
   ['job a is duplicated', addEvents('invoke', 'a'), completedState('a', 'a')],
-  ['job a is stuck', addEvents('ok', 'a'), { left: onlyJobA }],
-  ['job a is done, and still in the queue', addEvents('ok', 'a'), { ...completedState('a'), left: onlyJobA }],
+  ['job a is stuck', addEvents('ok', 'a'), { queued: onlyJobA }],
+  ['job a is done, and still in the queue', addEvents('ok', 'a'), { ...completedState('a'), queued: onlyJobA }],
   ['job a was dead-lettered', addEvents('ok', 'a'), { failed: onlyJobA }],
   ['job a exists, although adding it failed', addEvents('fail', 'a'), completedState('a')],
   ['job a exists without its order', addEvents('ok', 'a', { kind: 'transacted' }), completedState('a')],
@@ -59,18 +59,30 @@ test.each<[string, UntimedEvent[], Partial<Stored>]>([
   ['job b was done before a', bulkAddEvents(1, 'a', 'b'), completedState('b', 'a')],
   ['job c was done before a, b', bulkAddEvents(2, 'a', 'b', 'c'), completedState('c', 'a', 'b')],
   ['4 held key 1 at the same time', holdsWithLimitThree([0, 9], [1, 9], [2, 9], [3, 9]), {}],
-  ['Two held the lock at the same time', [holdEvent('p1.1', 0, 5), holdEvent('p2.1', 10, 20), holdEvent('p1.1', 0, 30)], {}],
+  [
+    'Two held the lock at the same time',
+    [holdEvent('p1.1', 0, 5), holdEvent('p2.1', 10, 20), holdEvent('p1.1', 0, 30)],
+    {},
+  ],
   ['Two held key 1 at the same time', [holdEvent('p1.1', 0, 15, 'key 1'), holdEvent('p1.1', 10, 20, 'key 1')], {}],
   ['with token 3 at revision 9, after a holder with token 5', [writeEvent(3, 9), writeEvent(5, 8)], {}],
 ])('finds: %s', (message, events, stored) => {
   expect(check(events, stored).findings).toEqual([expect.stringContaining(message)]);
 });
 
-test.each<[string, UntimedEvent[], Partial<Stored>]>([
-  ['adds with an unknown outcome, whether or not the job ran', [...addEvents('info', 'a'), ...addEvents('invoke', 'b')], completedState('a')],
-  ['an unacknowledged add that took effect after the last worker', addEvents('info', 'a'), { left: onlyJobA }],
+test.each<[string, UntimedEvent[], Partial<FinalState>]>([
+  [
+    'adds with an unknown outcome, whether or not the job ran',
+    [...addEvents('info', 'a'), ...addEvents('invoke', 'b')],
+    completedState('a'),
+  ],
+  ['an unacknowledged add that took effect after the last worker', addEvents('info', 'a'), { queued: onlyJobA }],
   ['a rejected job that does not exist', addEvents('fail', 'a'), {}],
-  ['jobs of two processes in the order of their clocks', [...keyedAddEvents('a', 9), ...keyedAddEvents('b', 2, 'p2.1')], completedState('b', 'a')],
+  [
+    'jobs of two processes in the order of their clocks',
+    [...keyedAddEvents('a', 9), ...keyedAddEvents('b', 2, 'p2.1')],
+    completedState('b', 'a'),
+  ],
   [
     'jobs in the order of a clock that was set back by minutes',
     [...keyedAddEvents('a', 200_000), ...keyedAddEvents('b', 2)],
@@ -82,7 +94,11 @@ test.each<[string, UntimedEvent[], Partial<Stored>]>([
     completedState('b', 'a'),
   ],
   ['a holder whose record comes after that of the next one', [holdEvent('p2.1', 10, 20), holdEvent('p1.1', 0, 10)], {}],
-  ['jobs that overtake within the limit of their group', bulkAddEvents(2, 'a', 'b', 'c'), completedState('b', 'c', 'a')],
+  [
+    'jobs that overtake within the limit of their group',
+    bulkAddEvents(2, 'a', 'b', 'c'),
+    completedState('b', 'c', 'a'),
+  ],
   ['as many holders as the limit allows', holdsWithLimitThree([0, 9], [1, 3], [2, 9], [3, 9]), {}],
   ['holders of different things', [holdEvent('p1.1', 0, 20), holdEvent('p2.1', 0, 20, 'key 1')], {}],
   ['a late write that the store rejected', [writeEvent(5, 8), writeEvent(3, 9, 'fail')], {}],

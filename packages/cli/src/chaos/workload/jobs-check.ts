@@ -2,13 +2,13 @@
  * Checks a run of the `jobs` workload. The safety rules here have no time limit, so a slow machine cannot violate them.
  */
 import { formatCount, pluralize } from '../../simulate/duration.ts';
-import { checkLiveness, filterEvents, formatSeconds, type Work } from './jobs-liveness.ts';
+import { checkLiveness, filterEvents, formatSeconds, type WorkerRecord } from './jobs-liveness.ts';
 import type { EndedRun, WorkloadEvent, WorkloadVerdict } from './workload.ts';
 
 /** Each job writes a key with its name under this prefix, in the transaction that completes it. */
-export const DONE = 'chaos/done/';
+export const DONE_PREFIX = 'chaos/done/';
 /** A `transacted` job is added in one transaction with a key under this prefix. */
-export const ORDERS = 'chaos/orders/';
+export const ORDERS_PREFIX = 'chaos/orders/';
 /** A `repeated` job is added with a dedup ID, and retried until a member responds. */
 export const KINDS = ['plain', 'keyed', 'delayed', 'repeated', 'transacted'] as const;
 /** With fewer completed jobs of any kind, or fewer writes under the lock, a run is inconclusive. */
@@ -20,7 +20,7 @@ const MAX_CLOCK_REWIND_MS = 59_000;
  * The value of `add` events. `wallMs` is the process's wall clock: it is read just before the call for `invoke` events,
  * and just after the call has started for the others.
  */
-export interface Added {
+export interface AddRecord {
   readonly name: string;
   /** `bulk`: one of the jobs of an `addAll`, which all have the same `batch`. */
   readonly kind: (typeof KINDS)[number] | 'bulk';
@@ -43,28 +43,28 @@ export interface Hold {
 }
 
 /** The value of `write` events: a transaction fenced by the lock's `held`. */
-export interface Written {
+export interface WriteRecord {
   readonly token: number;
   readonly revision: number;
 }
 
 /** The final state of the store, by job name. */
-export interface Stored {
+export interface FinalState {
   readonly done: ReadonlyMap<string, { readonly version: number; readonly createRevision: number }>;
   readonly orders: ReadonlySet<string>;
   /** Jobs that are waiting or claimed. */
-  readonly left: ReadonlySet<string>;
+  readonly queued: ReadonlySet<string>;
   readonly failed: ReadonlySet<string>;
 }
 
 type Event<Value> = WorkloadEvent & { readonly value: Value };
 
-export function checkJobs({ events, calm }: Pick<EndedRun, 'events' | 'calm'>, stored: Stored): WorkloadVerdict {
+export function checkJobs({ events, calm }: Pick<EndedRun, 'events' | 'calm'>, stored: FinalState): WorkloadVerdict {
   const eventsNamed = <Value>(f: string): Event<Value>[] => filterEvents(events, f);
-  const adds = eventsNamed<Added>('add');
+  const adds = eventsNamed<AddRecord>('add');
   // The last event of each job. If that is its `invoke`, its process was killed, and the outcome is unknown.
   const jobs = [...new Map(adds.map((event) => [event.value.name, event])).values()];
-  const writes = eventsNamed<Written>('write').filter(({ type }) => type === 'ok');
+  const writes = eventsNamed<WriteRecord>('write').filter(({ type }) => type === 'ok');
   const completed = new Set(eventsNamed<{ name: string }>('done').map(({ value }) => value.name));
   const kinds = [...KINDS, 'bulk'].map((kind) => ({
     kind,
@@ -73,7 +73,7 @@ export function checkJobs({ events, calm }: Pick<EndedRun, 'events' | 'calm'>, s
   const countJobs = (...types: string[]): string => formatCount(jobs.filter(({ type }) => types.includes(type)).length);
   const lossEvents = eventsNamed<Hold>('lost');
   const lostLocks = lossEvents.filter(({ value }) => value.what === 'the lock').length;
-  const stops = eventsNamed<Work>('work').filter(({ type }) => type === 'info');
+  const stops = eventsNamed<WorkerRecord>('work').filter(({ type }) => type === 'info');
   const liveness = checkLiveness(events, calm);
   return {
     findings: [
@@ -100,13 +100,17 @@ export function checkJobs({ events, calm }: Pick<EndedRun, 'events' | 'calm'>, s
  * A job must complete exactly once if it was added, never if its add was rejected, and at most once if the outcome is
  * unknown.
  */
-function checkJob({ type, value }: Event<Added>, completed: ReadonlySet<string>, stored: Stored): string | null {
+function checkJob(
+  { type, value }: Event<AddRecord>,
+  completed: ReadonlySet<string>,
+  stored: FinalState,
+): string | null {
   const { name, kind } = value;
   const job = `The ${kind} job ${name}`;
   const completionCount = stored.done.get(name)?.version ?? 0;
   if (completionCount > 1) return `${job} is duplicated: it was done ${completionCount} times.`;
   if (stored.failed.has(name)) return `${job} was dead-lettered.`;
-  const isQueued = stored.left.has(name);
+  const isQueued = stored.queued.has(name);
   if (isQueued && completionCount === 1) return `${job} is done, and still in the queue.`;
   // An add with an unknown outcome may be applied after the last worker has ended, so only acknowledged ones count.
   if (isQueued && type === 'ok') return `${job} is stuck: it is still in the queue, and no worker did it.`;
@@ -142,7 +146,7 @@ function findOverlaps(events: readonly Event<Hold>[]): string[] {
 }
 
 /** Finds fencing violations: writes with a token that is older than that of an earlier write. */
-function findFencingViolations(writes: readonly Event<Written>[]): string[] {
+function findFencingViolations(writes: readonly Event<WriteRecord>[]): string[] {
   let newestToken = 0;
   return writes
     .toSorted((a, b) => a.value.revision - b.value.revision)
@@ -158,8 +162,8 @@ function findFencingViolations(writes: readonly Event<Written>[]): string[] {
  * before the other one was added, or precedes it in an `addAll` that succeeded. For jobs of different processes, their
  * clocks must agree on the order. A clock that was set back is taken at its highest reading so far.
  */
-function findOrderViolations(adds: readonly Event<Added>[], { done }: Stored): string[] {
-  const groups = new Map<string, (Added & { process: string; revision: number; latestMs: number })[]>();
+function findOrderViolations(adds: readonly Event<AddRecord>[], { done }: FinalState): string[] {
+  const groups = new Map<string, (AddRecord & { process: string; revision: number; latestMs: number })[]>();
   const latestWallMs = new Map<string, number>();
   const rewoundProcesses = new Set<string>();
   const findings: string[] = [];

@@ -36,7 +36,7 @@ export interface Probe {
 }
 
 /** The value of `work` events: `invoke` when the worker starts, and `info` when it is asked to stop. */
-export interface Work {
+export interface WorkerRecord {
   readonly worker: string;
   /** Number of its attempts in flight. */
   readonly running: number;
@@ -46,7 +46,7 @@ export interface Work {
  * The value of `attempt` events: `invoke` at the start, `info` when the handler has returned, and `fail` when it has
  * thrown.
  */
-export interface Attempted {
+export interface AttemptRecord {
   readonly name: string;
   readonly worker: string;
   readonly token: number;
@@ -77,7 +77,7 @@ interface Attempt {
 
 interface JobHistory extends AddedJob {
   /** When the new job became ready. null if the add was not acknowledged, so that the time is unknown. */
-  added: Readiness | null;
+  initialReadiness: Readiness | null;
   readonly attempts: Attempt[];
 }
 
@@ -142,7 +142,8 @@ class Ticks {
     const length = toTick(events.at(-1)?.atMs ?? 0) + 1;
     this.#states = Array.from({ length }, () => 'disturbed');
     this.#clockOffsetsMs = Array.from({ length }, () => Number.POSITIVE_INFINITY);
-    for (const { fromMs, toMs } of faultFreePeriods) this.#states.fill('judged', toTick(fromMs + SETTLE_MS) + 1, toTick(toMs));
+    for (const { fromMs, toMs } of faultFreePeriods)
+      this.#states.fill('judged', toTick(fromMs + SETTLE_MS) + 1, toTick(toMs));
     const previousMs = new Map<string, number>();
     for (const { atMs, value } of filterEvents<Probe>(events, 'probe')) {
       const fromMs = previousMs.get(value.worker) ?? atMs;
@@ -180,14 +181,14 @@ function collectJobs(events: readonly WorkloadEvent[]): JobHistory[] {
   const lastEventMs = new Map(events.map(({ process, atMs }) => [process, atMs]));
   // The queue may measure a delay from a clock's highest reading, even after that clock was set back.
   const latestWallMs = new Map<string, number>();
-  for (const { process, type, f, value, atMs } of events as readonly Event<AddedJob & Attempted>[]) {
+  for (const { process, type, f, value, atMs } of events as readonly Event<AddedJob & AttemptRecord>[]) {
     if (f !== 'add' && f !== 'attempt' && f !== 'probe') continue;
     const wallMs = Math.max(value.wallMs, latestWallMs.get(process) ?? value.wallMs);
     latestWallMs.set(process, wallMs);
     const readyAfter = (delayMs = 0): Readiness => ({ atMs, dueWallMs: delayMs === 0 ? 0 : wallMs + delayMs });
     const job = jobs.get(value.name);
-    if (f === 'add' && job === undefined) jobs.set(value.name, { ...value, added: null, attempts: [] });
-    if (f === 'add' && type === 'ok' && job !== undefined) job.added = readyAfter(value.afterMs);
+    if (f === 'add' && job === undefined) jobs.set(value.name, { ...value, initialReadiness: null, attempts: [] });
+    if (f === 'add' && type === 'ok' && job !== undefined) job.initialReadiness = readyAfter(value.afterMs);
     if (f !== 'attempt') continue;
     const id = `${value.worker} ${value.name} ${value.token}`;
     const attempt = attempts.get(id) ?? {
@@ -208,7 +209,7 @@ function collectWorkers(events: readonly WorkloadEvent[], jobs: readonly JobHist
     jobs.flatMap(({ attempts }) => attempts),
     ({ worker }) => worker,
   );
-  return [...Map.groupBy(filterEvents<Work>(events, 'work'), ({ value }) => value.worker)].map(
+  return [...Map.groupBy(filterEvents<WorkerRecord>(events, 'work'), ({ value }) => value.worker)].map(
     ([worker, [start, stop]]) => {
       const firstTick = toTick(start?.atMs ?? 0) + 1;
       const length = Math.max(0, toTick(stop?.atMs ?? lastProbeMs.get(worker) ?? 0) - firstTick);
@@ -234,8 +235,8 @@ function findWaits(job: JobHistory, group: readonly JobHistory[]): (Readiness & 
   const retries = job.attempts
     .slice(1)
     .map(({ fromMs }, index) => ({ ...(job.attempts[index] as Attempt).end, toMs: fromMs }));
-  if (first === undefined || job.added === null) return retries;
-  const { atMs, dueWallMs } = job.added;
+  if (first === undefined || job.initialReadiness === null) return retries;
+  const { atMs, dueWallMs } = job.initialReadiness;
   const withFreeSlot = intervalsWithFreeSlot(group, job.limit ?? 1, { fromMs: atMs, toMs: first.fromMs });
   return [...withFreeSlot.map(({ fromMs, toMs }) => ({ atMs: fromMs, dueWallMs, toMs })), ...retries];
 }
@@ -267,7 +268,13 @@ function intervalsWithFreeSlot(group: readonly JobHistory[], limit: number, boun
 }
 
 /** Returns the longest interval before `toMs` in which the job was ready and the worker was never full. */
-function findLongestStall(name: string, ready: Readiness, toMs: number, slots: WorkerSlots, ticks: Ticks): Stall | null {
+function findLongestStall(
+  name: string,
+  ready: Readiness,
+  toMs: number,
+  slots: WorkerSlots,
+  ticks: Ticks,
+): Stall | null {
   const { worker, firstTick, states } = slots;
   const endTick = Math.min(toTick(toMs), firstTick + states.length);
   let fromTick = Math.max(toTick(ready.atMs) + 1, firstTick);

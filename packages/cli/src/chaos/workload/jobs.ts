@@ -5,8 +5,17 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect, type Job, put, type Queue, type Store } from '@polder/client';
-import { type Added, checkJobs, DONE, type Hold, KINDS, ORDERS, type Stored, type Written } from './jobs-check.ts';
-import { type Attempted, CONCURRENCY, RETRY_DELAY_MS, TTL_MS, type Work } from './jobs-liveness.ts';
+import {
+  type AddRecord,
+  checkJobs,
+  DONE_PREFIX,
+  type FinalState,
+  type Hold,
+  KINDS,
+  ORDERS_PREFIX,
+  type WriteRecord,
+} from './jobs-check.ts';
+import { type AttemptRecord, CONCURRENCY, RETRY_DELAY_MS, TTL_MS, type WorkerRecord } from './jobs-liveness.ts';
 import { runProbes } from './jobs-probe.ts';
 import { expectTransient, RETRY_PAUSE_MS, retryUntilAnswered } from './jobs-retry.ts';
 import type { EndedRun, Workload, WorkloadProcess } from './workload.ts';
@@ -40,12 +49,12 @@ const BACKLOG_JOBS = 30;
 const ATTEMPTS = 1_000;
 const PAGE_SIZE = 5_000;
 
-interface Task extends Pick<Added, 'name' | 'key' | 'limit'> {
+interface Task extends Pick<AddRecord, 'name' | 'key' | 'limit'> {
   readonly failsOnce: boolean;
   readonly forMs: number;
 }
 
-type NewJob = Omit<Added, 'wallMs'>;
+type NewJob = Omit<AddRecord, 'wallMs'>;
 
 /** `wrapStore` lets tests inject bugs between the workload and its store. */
 export function jobsWorkload(wrapStore: (store: Store) => Store = (store) => store): Workload {
@@ -89,7 +98,7 @@ class Service {
   async #produce(): Promise<void> {
     const { name: process, ending } = this.#process;
     for (let count = 1; !ending.aborted; count++) {
-      const job = randomJob(`${process}-${count}`, KINDS[count % KINDS.length] as Added['kind']);
+      const job = randomJob(`${process}-${count}`, KINDS[count % KINDS.length] as AddRecord['kind']);
       await this.#recordAdd([job], () => this.#add(job));
       if (Math.random() < BACKLOG_FRACTION) {
         const backlog = randomBacklog(job.name);
@@ -102,7 +111,7 @@ class Service {
 
   async #recordAdd(jobs: readonly NewJob[], add: () => Promise<unknown>): Promise<void> {
     const recordAll = (type: 'invoke' | 'ok' | 'fail' | 'info', wallMs: number): void => {
-      for (const job of jobs) this.#process.record(type, 'add', { ...job, wallMs } satisfies Added);
+      for (const job of jobs) this.#process.record(type, 'add', { ...job, wallMs } satisfies AddRecord);
     };
     recordAll('invoke', Date.now());
     const addition = add();
@@ -123,7 +132,7 @@ class Service {
     if (job.kind !== 'transacted')
       return this.#queue.add(task, { key: job.key, concurrency: job.limit, after: job.afterMs });
     return this.#store.transact(async (transaction) => {
-      transaction.put(`${ORDERS}${task.name}`, '');
+      transaction.put(`${ORDERS_PREFIX}${task.name}`, '');
       await this.#queue.add(task, { transaction });
     });
   }
@@ -151,7 +160,12 @@ class Service {
     const { record } = this.#process;
     let running = 0;
     const handleJob = async (job: Job<Task>): Promise<void> => {
-      const attemptRecord = (): Attempted => ({ name: job.value.name, worker, token: job.token, wallMs: Date.now() });
+      const attemptRecord = (): AttemptRecord => ({
+        name: job.value.name,
+        worker,
+        token: job.token,
+        wallMs: Date.now(),
+      });
       running++;
       record('invoke', 'attempt', attemptRecord());
       try {
@@ -164,8 +178,8 @@ class Service {
         running--;
       }
     };
-    record('invoke', 'work', { worker, running } satisfies Work);
-    signal.addEventListener('abort', () => record('info', 'work', { worker, running } satisfies Work));
+    record('invoke', 'work', { worker, running } satisfies WorkerRecord);
+    signal.addEventListener('abort', () => record('info', 'work', { worker, running } satisfies WorkerRecord));
     const options = { signal, concurrency: CONCURRENCY, attempts: ATTEMPTS, ttl: TTL_MS, retry: () => RETRY_DELAY_MS };
     const ended = new AbortController();
     await Promise.all([
@@ -186,7 +200,7 @@ class Service {
     await retryUntilAnswered(() =>
       store.transact(async (transaction) => {
         transaction.include(job.held, job.done);
-        transaction.put(`${DONE}${name}`, this.#process.name);
+        transaction.put(`${DONE_PREFIX}${name}`, this.#process.name);
       }),
     );
     this.#process.record('ok', 'done', { name, attempt: job.attempt });
@@ -199,7 +213,7 @@ class Service {
         await using lock = await this.#store.lock(LOCK, { ttl: TTL_MS, signal: ending });
         await this.#holdAndRecord({ what: 'the lock' }, lock, Math.random() * HOLD_MS);
         const { succeeded, revision } = await this.#store.txn([lock.held], [put(LOCKED_KEY, String(lock.token))]);
-        record(succeeded ? 'ok' : 'fail', 'write', { token: lock.token, revision } satisfies Written);
+        record(succeeded ? 'ok' : 'fail', 'write', { token: lock.token, revision } satisfies WriteRecord);
       } catch (error) {
         if (!ending.aborted) expectTransient(error);
       }
@@ -240,7 +254,7 @@ class Service {
   }
 }
 
-function randomJob(name: string, kind: Added['kind']): NewJob {
+function randomJob(name: string, kind: AddRecord['kind']): NewJob {
   if (kind === 'delayed') return { name, kind, afterMs: Math.ceil(Math.random() * DELAY_MS) };
   if (kind !== 'keyed') return { name, kind };
   const group = Math.floor(Math.random() * GROUP_LIMITS.length);
@@ -251,7 +265,13 @@ function randomJob(name: string, kind: Added['kind']): NewJob {
 function randomBacklog(batch: string): NewJob[] {
   const limit = [undefined, 1, 1, 3][Math.floor(Math.random() * 4)];
   const key = limit === undefined ? undefined : `backlog ${batch}`;
-  return Array.from({ length: BACKLOG_JOBS }, (_, index) => ({ name: `${batch}-${index}`, kind: 'bulk', batch, key, limit }));
+  return Array.from({ length: BACKLOG_JOBS }, (_, index) => ({
+    name: `${batch}-${index}`,
+    kind: 'bulk',
+    batch,
+    key,
+    limit,
+  }));
 }
 
 function randomTask({ name, key, limit }: NewJob): Task {
@@ -259,9 +279,9 @@ function randomTask({ name, key, limit }: NewJob): Task {
   return { name, key, limit, failsOnce: Math.random() < FAILING_FRACTION, forMs };
 }
 
-async function readStored({ endpoints, signal }: EndedRun): Promise<Stored> {
+async function readStored({ endpoints, signal }: EndedRun): Promise<FinalState> {
   await using store = await retryUntilAnswered(() => connect(endpoints), signal);
-  const readPrefix = async (prefix: string): Promise<Stored['done']> => {
+  const readPrefix = async (prefix: string): Promise<FinalState['done']> => {
     const entries = new Map<string, { version: number; createRevision: number }>();
     for (let from = prefix, more = true; more; ) {
       const span = { from, to: `${prefix.slice(0, -1)}0` };
@@ -275,9 +295,12 @@ async function readStored({ endpoints, signal }: EndedRun): Promise<Stored> {
   const listNames = async (list: () => Promise<readonly { readonly value: Task }[]>): Promise<string[]> =>
     (await retryUntilAnswered(list, signal)).map(({ value }) => value.name);
   return {
-    done: await readPrefix(DONE),
-    orders: new Set((await readPrefix(ORDERS)).keys()),
-    left: new Set([...(await listNames(() => queue.waiting({ limit: PAGE_SIZE }))), ...(await listNames(() => queue.running()))]),
+    done: await readPrefix(DONE_PREFIX),
+    orders: new Set((await readPrefix(ORDERS_PREFIX)).keys()),
+    queued: new Set([
+      ...(await listNames(() => queue.waiting({ limit: PAGE_SIZE }))),
+      ...(await listNames(() => queue.running())),
+    ]),
     failed: new Set(await listNames(() => queue.failed())),
   };
 }

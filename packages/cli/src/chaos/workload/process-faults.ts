@@ -20,9 +20,9 @@ export type ProcessFault = { readonly process: number } & (
 
 interface FaultDefinition<SpecificFault> {
   readonly fields: Readonly<Record<string, FaultField>>;
-  readonly repairs?: (fault: SpecificFault) => boolean;
+  readonly isRepair?: (fault: SpecificFault) => boolean;
   /** Returns the rest of a sentence that starts with the process, such as "is killed". */
-  readonly sentence: (fault: SpecificFault) => string;
+  readonly describe: (fault: SpecificFault) => string;
 }
 
 const { member: process, driftPpm, stepMs: aheadMs } = FAULTS.clock.fields;
@@ -44,19 +44,20 @@ const CUT_PHRASES = { silent: 'is cut off from', answers: 'gets no answers from'
 export const PROCESS_FAULTS: {
   readonly [Type in ProcessFault['type']]: FaultDefinition<ProcessFault & { readonly type: Type }>;
 } = {
-  killProcess: { fields: { process }, sentence: () => 'is killed' },
-  startProcess: { fields: { process }, repairs: () => true, sentence: () => 'starts again' },
-  pauseProcess: { fields: { process }, sentence: () => 'is paused' },
-  resumeProcess: { fields: { process }, repairs: () => true, sentence: () => 'goes on' },
+  killProcess: { fields: { process }, describe: () => 'is killed' },
+  startProcess: { fields: { process }, isRepair: () => true, describe: () => 'starts again' },
+  pauseProcess: { fields: { process }, describe: () => 'is paused' },
+  resumeProcess: { fields: { process }, isRepair: () => true, describe: () => 'goes on' },
   cutOff: {
     fields: { process, how, members },
-    sentence: (fault) => `${CUT_PHRASES[fault.how]} ${fault.members?.map((id) => `m${id}`).join(', ') ?? 'all members'}`,
+    describe: (fault) =>
+      `${CUT_PHRASES[fault.how]} ${fault.members?.map((id) => `m${id}`).join(', ') ?? 'all members'}`,
   },
-  reconnect: { fields: { process }, repairs: () => true, sentence: () => 'reaches all members again' },
+  reconnect: { fields: { process }, isRepair: () => true, describe: () => 'reaches all members again' },
   shiftClock: {
     fields: { process, driftPpm, aheadMs },
-    repairs: (fault) => fault.driftPpm === 0 && fault.aheadMs === 0,
-    sentence: (fault) => `has a clock that drifts by ${fault.driftPpm} ppm and is ${fault.aheadMs} ms ahead`,
+    isRepair: (fault) => fault.driftPpm === 0 && fault.aheadMs === 0,
+    describe: (fault) => `has a clock that drifts by ${fault.driftPpm} ppm and is ${fault.aheadMs} ms ahead`,
   },
 };
 

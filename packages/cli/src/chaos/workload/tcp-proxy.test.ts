@@ -33,11 +33,11 @@ test.each([
   await Promise.all([once(socket, 'data'), socket.write('before')]);
   const responses: string[] = [];
   socket.on('data', (bytes) => responses.push(String(bytes)));
-  proxy.set(cut);
+  proxy.setCut(cut);
   socket.write('during');
   await completeRoundTrips();
   expect([received.includes('during'), responses]).toEqual([arrives, []]);
-  proxy.set(null);
+  proxy.setCut(null);
   await expect.poll(() => responses).toEqual(['during']);
 });
 
@@ -45,7 +45,7 @@ test('cut mode "reset" closes both open and new connections', async () => {
   const { proxy, dial } = await startProxies();
   const socket = dial();
   await Promise.all([once(socket, 'data'), socket.write('before')]);
-  proxy.set('reset');
+  proxy.setCut('reset');
   const sockets = [socket, dial()].map((each) => each.resume());
   await expect.poll(() => sockets.map(({ closed }) => closed)).toEqual([true, true]);
 });

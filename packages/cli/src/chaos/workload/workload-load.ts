@@ -66,16 +66,17 @@ export class WorkloadRunner implements Load {
     return null;
   }
 
-  setCalm(isFaultFree: boolean): void {
+  setFaultFree(isFaultFree: boolean): void {
     const nowMs = monotonicMs() - this.#originMs;
-    if (!isFaultFree && this.#faultFreeSinceMs !== null) this.#faultFreePeriods.push({ fromMs: this.#faultFreeSinceMs, toMs: nowMs });
+    if (!isFaultFree && this.#faultFreeSinceMs !== null)
+      this.#faultFreePeriods.push({ fromMs: this.#faultFreeSinceMs, toMs: nowMs });
     this.#faultFreeSinceMs = isFaultFree ? (this.#faultFreeSinceMs ?? nowMs) : null;
   }
 
-  async settle(): Promise<void> {
+  async drain(): Promise<void> {
     const { signal, failures } = this.#context;
-    for (const child of this.#processes) child.end();
-    this.setCalm(true);
+    for (const child of this.#processes) child.requestFinish();
+    this.setFaultFree(true);
     const listRunning = (): string[] => this.#processes.filter(({ isUp }) => isUp).map(({ name }) => name);
     let [lastSuccesses, stalledMs] = [this.#successes, 0];
     for (let waitedMs = 0; listRunning().length > 0 && !signal.aborted; waitedMs += POLL_MS) {
@@ -83,7 +84,9 @@ export class WorkloadRunner implements Load {
       [lastSuccesses, stalledMs] = [this.#successes, lastSuccesses === this.#successes ? stalledMs + POLL_MS : 0];
       const names = listRunning().join(', ');
       if (stalledMs > NO_PROGRESS_LIMIT_MS) {
-        failures.push(`${names} did not end, and recorded no "ok" for ${NO_PROGRESS_LIMIT_MS / 1_000} s without any fault.`);
+        failures.push(
+          `${names} did not end, and recorded no "ok" for ${NO_PROGRESS_LIMIT_MS / 1_000} s without any fault.`,
+        );
         break;
       }
       if (waitedMs > FINISH_LIMIT_MS) {
@@ -92,15 +95,15 @@ export class WorkloadRunner implements Load {
         break;
       }
     }
-    this.setCalm(false);
+    this.setFaultFree(false);
     await this.stop();
   }
 
   async check({ members }: ChaosCluster): Promise<void> {
     if (this.#isCutShort) return;
-    const { failures, say } = this.#context;
+    const { failures, log } = this.#context;
     const events = this.#readEvents();
-    say(`checking ${pluralize(events.length, 'event')}`);
+    log(`checking ${pluralize(events.length, 'event')}`);
     const endpoints = members.map(({ entry }) => `${entry.clientHost}:${entry.clientPort}`);
     const signal = AbortSignal.any([this.#context.signal, AbortSignal.timeout(CHECK_LIMIT_MS)]);
     try {

@@ -44,7 +44,7 @@ async function cutLinks(
 
 async function sendFaults(visitor: Visitor, url: string, faults: readonly LinkFault[]): Promise<void> {
   const signal = AbortSignal.timeout(TIMEOUT_MS);
-  const response = await visitor.memberAt(url).fetch('/polder/links', { json: JSON.stringify(faults), signal });
+  const response = await visitor.memberClient(url).fetch('/polder/links', { json: JSON.stringify(faults), signal });
   const text = await response.text();
   if (response.ok) return;
   throw new LiveError(response.status === 401 ? 401 : 403, `A member rejected the request: ${parseErrorMessage(text)}`);

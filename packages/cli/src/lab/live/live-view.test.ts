@@ -64,7 +64,9 @@ test('reports the leader, the latency, and the allowed actions', async () => {
 
 describe('keys', () => {
   const keys = async (prefix: string, from: string | null = null): Promise<LiveKeys> =>
-    (await get(`live/keys?prefix=${toBase64Url(prefix)}${from === null ? '' : `&from=${from}`}`)).json() as Promise<LiveKeys>;
+    (
+      await get(`live/keys?prefix=${toBase64Url(prefix)}${from === null ? '' : `&from=${from}`}`)
+    ).json() as Promise<LiveKeys>;
 
   test('are listed in pages, with one row for all keys under a prefix', async () => {
     await Promise.all(Array.from({ length: 50 }, (_, i) => member.put(`shop/${i + 10}`, '')));
@@ -100,7 +102,9 @@ describe('keys', () => {
     await member.put('bytes', Uint8Array.of(0xff, 0));
     await member.put('long', 'é'.repeat(10_000));
     const [bytes, long] = await Promise.all(
-      ['bytes', 'long'].map(async (key) => (await get(`live/key?key=${toBase64Url(key)}`)).json() as Promise<LiveHistory>),
+      ['bytes', 'long'].map(
+        async (key) => (await get(`live/key?key=${toBase64Url(key)}`)).json() as Promise<LiveHistory>,
+      ),
     );
     expect(bytes?.values).toMatchObject([{ text: 'ff00', isText: false, sizeBytes: 2 }]);
     expect(long?.values).toMatchObject([{ text: 'é'.repeat(4_096), isText: true, sizeBytes: 20_000 }]);

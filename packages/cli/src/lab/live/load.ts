@@ -27,7 +27,8 @@ export function parseCounters(metrics: string, atMs: number): Counters {
   const histograms = { proposal: new Map<number, number>(), read: new Map<number, number>() };
   const roundTrips = new Map<string, Map<number, number>>();
   for (const [, kind, to = '', bound = '', count] of metrics.matchAll(BUCKET)) {
-    const histogram = kind === undefined ? (roundTrips.get(to) ?? new Map()) : histograms[kind as keyof typeof histograms];
+    const histogram =
+      kind === undefined ? (roundTrips.get(to) ?? new Map()) : histograms[kind as keyof typeof histograms];
     histogram.set(bound === '+Inf' ? Number.POSITIVE_INFINITY : Number(bound), Number(count));
     if (kind === undefined) roundTrips.set(to, histogram);
   }
@@ -79,7 +80,7 @@ export class Load {
     return this.#load;
   }
 
-  get slowness(): readonly LatencySample[] {
+  get latencySamples(): readonly LatencySample[] {
     return this.#latencySamples;
   }
 
@@ -89,7 +90,7 @@ export class Load {
   }
 
   /** Called when polling resumes, because the increase during the gap cannot be attributed to any interval. */
-  forget(): void {
+  reset(): void {
     this.#previousCounters = new Map();
     this.#load = null;
   }

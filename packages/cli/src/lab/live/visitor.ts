@@ -37,7 +37,7 @@ export class Visitor {
   async authenticate(): Promise<void> {
     // Password checks are serialized, and slow on a busy machine.
     const signal = AbortSignal.timeout(this.isAnonymous ? STATUS_TIMEOUT_MS : LOGIN_TIMEOUT_MS);
-    const checks = this.#members.map(({ url }) => isAuthorized(this.memberAt(url), signal));
+    const checks = this.#members.map(({ url }) => isAuthorized(this.memberClient(url), signal));
     // The first response decides. If no member responds, the page only shows that, which needs no login.
     if (await Promise.any(checks).catch(() => true)) return;
     throw new LiveError(
@@ -46,7 +46,7 @@ export class Visitor {
     );
   }
 
-  memberAt(url: string): PolderMember {
+  memberClient(url: string): PolderMember {
     return new PolderMember(url, { tls: credentialsFor(url), user: this.#user });
   }
 

@@ -62,7 +62,7 @@ export class ClusterWatch {
   }
 
   async #poll(signal: AbortSignal): Promise<void> {
-    this.#load.forget();
+    this.#load.reset();
     for (let round = 0; !signal.aborted; round++) {
       const state = await this.#pollOnce(round).catch(() => null);
       if (signal.aborted) return;
@@ -99,7 +99,7 @@ export class ClusterWatch {
       atMs,
       may: { cut: isBreakable, stop: isBreakable && local !== null },
       load: this.#load.now,
-      past: { reigns: this.#leadership.periods, slowness: this.#load.slowness },
+      past: { reigns: this.#leadership.periods, slowness: this.#load.latencySamples },
     };
   }
 

@@ -18,7 +18,8 @@ test('unique IDs: a repeated compound ID is a duplicate, an ID in a failed respo
   const generate = { f: 'generate', value: null };
   const indeterminate = { ...generate, outcome: 'info' as const };
   expect(
-    checkUniqueIds(history({ ...generate, result: 1 }, { ...generate, result: '1' }, indeterminate, indeterminate)).result,
+    checkUniqueIds(history({ ...generate, result: 1 }, { ...generate, result: '1' }, indeterminate, indeterminate))
+      .result,
   ).toBe('valid');
   const { result, reasons } = checkUniqueIds(
     history({ ...generate, result: [1, { a: 2 }] }, { ...generate, result: [1, { a: 2 }], node: 'n2' }),
@@ -28,7 +29,12 @@ test('unique IDs: a repeated compound ID is a duplicate, an ID in a failed respo
 
 describe('grow-only sets and broadcast', () => {
   const add = (value: unknown, overrides: Partial<Operation> = {}) => ({ f: 'add', value, ...overrides });
-  const read = (result: unknown[], overrides: Partial<Operation> = {}) => ({ f: 'read', value: null, result, ...overrides });
+  const read = (result: unknown[], overrides: Partial<Operation> = {}) => ({
+    f: 'read',
+    value: null,
+    result,
+    ...overrides,
+  });
   const check = (...operations: PartialOperation[]) => checkGrowOnlySet(history(...operations), 'add');
 
   test('an acknowledged element that a final read misses is lost', () => {
@@ -58,7 +64,10 @@ describe('grow-only sets and broadcast', () => {
   test('stable latency is the time from when an element is first known to the last read that misses it', () => {
     // The element is known at 10 ms, and reads at 20, 40 and 60 ms miss it. It is stale, which is allowed.
     const findings = check(add(1), read([]), read([]), read([]), read([1], { final: true }));
-    expect(findings).toMatchObject({ result: 'valid', figures: { stale: 1, stableLatencyMs: { median: 50, max: 50 } } });
+    expect(findings).toMatchObject({
+      result: 'valid',
+      figures: { stale: 1, stableLatencyMs: { median: 50, max: 50 } },
+    });
     const immediate = check(add(1), read([1]), read([1], { final: true }));
     expect(immediate).toMatchObject({ figures: { stale: 0, stableLatencyMs: { max: 0 } } });
   });

@@ -19,7 +19,8 @@ export function counterWorkload({ stream }: WorkloadOptions, minDelta: 0 | -5): 
         return null;
       },
     }),
-    next: () => (stream.below(2) === 0 ? { f: 'read', value: null } : { f: 'add', value: minDelta + stream.below(10) }),
+    next: () =>
+      stream.nextInt(2) === 0 ? { f: 'read', value: null } : { f: 'add', value: minDelta + stream.nextInt(10) },
     final: { f: 'read', value: null },
     check: checkCounter,
   };

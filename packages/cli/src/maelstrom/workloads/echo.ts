@@ -15,7 +15,7 @@ export function echoWorkload({ stream }: WorkloadOptions): Workload {
       perform: async ({ value }) =>
         readField(await call({ type: 'echo', echo: value }), 'echo', isPresent, 'the payload'),
     }),
-    next: () => ({ f: 'echo', value: `Please echo ${stream.below(1_000_000)}` }),
+    next: () => ({ f: 'echo', value: `Please echo ${stream.nextInt(1_000_000)}` }),
     check: checkEcho,
   };
 }

@@ -22,17 +22,23 @@ function countAnomalies(...operations: PartialOperation[]): Record<string, numbe
 }
 
 test('a log that all clients read in order is valid, also with gaps between offsets', () => {
-  const findings = checkLog(history(send(1, 0), send(2, 5), poll(0, [[0, 1]]), poll(1, [[5, 2]]), drain([0, 1], [5, 2])));
+  const findings = checkLog(
+    history(send(1, 0), send(2, 5), poll(0, [[0, 1]]), poll(1, [[5, 2]]), drain([0, 1], [5, 2])),
+  );
   expect(findings).toMatchObject({ result: 'valid', figures: { sent: 2, acknowledged: 2, anomalies: {} } });
 });
 
 test('finds and names each anomaly', () => {
   const twoSends = [send(1, 0), send(2, 1)];
-  expect(countAnomalies(send(1, 0), send(2, 0, { process: 1 }), drain([0, 1]))).toMatchObject({ 'inconsistent-offsets': 1 });
+  expect(countAnomalies(send(1, 0), send(2, 0, { process: 1 }), drain([0, 1]))).toMatchObject({
+    'inconsistent-offsets': 1,
+  });
   expect(countAnomalies(send(1, 0), drain([0, 1], [1, 1]))).toEqual({ duplicate: 1 });
   expect(countAnomalies(...twoSends, drain([1, 2]))).toEqual({ 'lost-write': 1, 'poll-skip': 1 });
   expect(countAnomalies(...twoSends, drain([0, 1]))).toEqual({ unseen: 1 });
-  expect(countAnomalies(...twoSends, send(3, 2), poll(0, [[0, 1]]), poll(1, [[2, 3]]), drain([0, 1], [1, 2], [2, 3]))).toEqual({
+  expect(
+    countAnomalies(...twoSends, send(3, 2), poll(0, [[0, 1]]), poll(1, [[2, 3]]), drain([0, 1], [1, 2], [2, 3])),
+  ).toEqual({
     'poll-skip': 1,
   });
   expect(

@@ -11,12 +11,12 @@ export interface Batch {
 
 interface KeyLog {
   /** The messages that clients saw at an offset. More than one is a violation. */
-  readonly at: Map<number, Set<string>>;
-  readonly polled: Set<number>;
+  readonly messagesByOffset: Map<number, Set<string>>;
+  readonly polledOffsets: Set<number>;
   readonly acknowledged: Set<number>;
-  readonly offsetsOf: Map<string, Set<number>>;
+  readonly offsetsByMessage: Map<string, Set<number>>;
   /** The known offsets in order. Computed after the complete history was read. */
-  order: number[];
+  sortedOffsets: number[];
 }
 
 type Anomaly =
@@ -68,7 +68,9 @@ export function checkLog(history: readonly Operation[]): Findings {
   const violations = [...detailsByAnomaly].map(
     ([anomaly, list]) => `${anomaly} (${MEANING[anomaly]}), ${list.length} times: ${formatExamples(list.slice(0, 3))}`,
   );
-  const undecidedReasons = isDrained ? [] : ['no final read of the logs succeeded, so lost messages cannot be detected'];
+  const undecidedReasons = isDrained
+    ? []
+    : ['no final read of the logs succeeded, so lost messages cannot be detected'];
   const sends = history.filter(({ f }) => f === 'send');
   return toFindings(violations, undecidedReasons, {
     keys: logs.size,
@@ -95,11 +97,17 @@ function collectLogs(history: readonly Operation[]): Map<string, KeyLog> {
   const observe = (key: string, offset: number, message: string): KeyLog => {
     let log = logs.get(key);
     if (log === undefined) {
-      log = { at: new Map(), polled: new Set(), acknowledged: new Set(), offsetsOf: new Map(), order: [] };
+      log = {
+        messagesByOffset: new Map(),
+        polledOffsets: new Set(),
+        acknowledged: new Set(),
+        offsetsByMessage: new Map(),
+        sortedOffsets: [],
+      };
       logs.set(key, log);
     }
-    log.at.set(offset, (log.at.get(offset) ?? new Set()).add(message));
-    log.offsetsOf.set(message, (log.offsetsOf.get(message) ?? new Set()).add(offset));
+    log.messagesByOffset.set(offset, (log.messagesByOffset.get(offset) ?? new Set()).add(message));
+    log.offsetsByMessage.set(message, (log.offsetsByMessage.get(message) ?? new Set()).add(offset));
     return log;
   };
   for (const operation of history) {
@@ -110,24 +118,25 @@ function collectLogs(history: readonly Operation[]): Map<string, KeyLog> {
     }
     for (const { messages } of polledBatches(operation)) {
       for (const [key, pairs] of Object.entries(messages)) {
-        for (const [offset, message] of pairs) observe(key, offset, canonicalJson(message)).polled.add(offset);
+        for (const [offset, message] of pairs) observe(key, offset, canonicalJson(message)).polledOffsets.add(offset);
       }
     }
   }
-  for (const log of logs.values()) log.order = [...log.at.keys()].sort((a, b) => a - b);
+  for (const log of logs.values()) log.sortedOffsets = [...log.messagesByOffset.keys()].sort((a, b) => a - b);
   return logs;
 }
 
 function checkContents(key: string, log: KeyLog, report: ReportAnomaly): void {
-  const highestPolled = log.order.findLast((offset) => log.polled.has(offset)) ?? Number.NEGATIVE_INFINITY;
-  for (const offset of log.order) {
-    const messages = log.at.get(offset) ?? new Set();
+  const highestPolled =
+    log.sortedOffsets.findLast((offset) => log.polledOffsets.has(offset)) ?? Number.NEGATIVE_INFINITY;
+  for (const offset of log.sortedOffsets) {
+    const messages = log.messagesByOffset.get(offset) ?? new Set();
     if (messages.size > 1) report('inconsistent-offsets', key, `offset ${offset} is ${[...messages].join(' and ')}`);
-    if (log.polled.has(offset)) continue;
+    if (log.polledOffsets.has(offset)) continue;
     const detail = `offset ${offset}, message ${[...messages].join(', ')}`;
     report(offset < highestPolled ? 'lost-write' : 'unseen', key, detail);
   }
-  for (const [message, offsets] of log.offsetsOf) {
+  for (const [message, offsets] of log.offsetsByMessage) {
     if (offsets.size > 1) report('duplicate', key, `message ${message} at offsets ${[...offsets].join(' and ')}`);
   }
 }
@@ -136,13 +145,14 @@ function checkPolls(history: readonly Operation[], logs: ReadonlyMap<string, Key
   for (const operation of history) {
     for (const { from, messages } of polledBatches(operation)) {
       for (const [key, pairs] of Object.entries(messages)) {
-        const sortedOffsets = logs.get(key)?.order ?? [];
+        const sortedOffsets = logs.get(key)?.sortedOffsets ?? [];
         let expected = from[key] ?? 0;
         for (const [index, [offset]] of pairs.entries()) {
           const detail = `process ${operation.process} expected offset ${expected} or the next, got ${offset}`;
           const isWithinPoll = index > 0;
           if (offset < expected) report(isWithinPoll ? 'int-nonmonotonic-poll' : 'nonmonotonic-poll', key, detail);
-          if (existsBetween(sortedOffsets, expected, offset)) report(isWithinPoll ? 'int-poll-skip' : 'poll-skip', key, detail);
+          if (existsBetween(sortedOffsets, expected, offset))
+            report(isWithinPoll ? 'int-poll-skip' : 'poll-skip', key, detail);
           expected = offset + 1;
         }
       }
@@ -170,7 +180,11 @@ function checkSends(history: readonly Operation[], report: ReportAnomaly): void 
     const processAndKey = `${operation.process} ${send.key}`;
     const [offset, previousOffset] = [operation.result as number, lastOffsets.get(processAndKey)];
     if (previousOffset !== undefined && offset <= previousOffset) {
-      report('nonmonotonic-send', send.key, `process ${operation.process} got offset ${offset} after ${previousOffset}`);
+      report(
+        'nonmonotonic-send',
+        send.key,
+        `process ${operation.process} got offset ${offset} after ${previousOffset}`,
+      );
     }
     lastOffsets.set(processAndKey, offset);
   }
@@ -183,8 +197,8 @@ function checkOrigins(history: readonly Operation[], logs: ReadonlyMap<string, K
     if (send !== null) outcomes.set(`${send.key} ${send.message}`, operation.outcome);
   }
   for (const [key, log] of logs) {
-    for (const offset of log.polled) {
-      for (const message of log.at.get(offset) ?? []) {
+    for (const offset of log.polledOffsets) {
+      for (const message of log.messagesByOffset.get(offset) ?? []) {
         const outcome = outcomes.get(`${key} ${message}`);
         if (outcome === 'fail') report('aborted-read', key, `message ${message} at offset ${offset}`);
         if (outcome === undefined) report('invented-message', key, `message ${message} at offset ${offset}`);

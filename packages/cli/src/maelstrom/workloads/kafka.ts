@@ -38,11 +38,11 @@ export function logWorkload({ stream, keyCount, maxWritesPerKey }: WorkloadOptio
   return {
     session: (call) => new LogSession(call, allKeys),
     next: () => {
-      const roll = stream.below(16);
+      const roll = stream.nextInt(16);
       if (roll < 8) return send();
       if (roll < 14) return { f: 'poll', value: null };
       if (roll < 15) return { f: 'commit', value: null };
-      const keys = slots.map(({ key }) => key).filter(() => stream.below(2) === 0);
+      const keys = slots.map(({ key }) => key).filter(() => stream.nextInt(2) === 0);
       return { f: 'assign', value: keys.length === 0 ? [stream.pick(slots).key] : keys };
     },
     final: { f: 'drain', value: null },
@@ -126,7 +126,9 @@ function parseMessages(reply: Body, requested: Readonly<Record<string, number>>)
   const messages = readField(reply, 'msgs', isMessages, 'an object of [offset, message] pairs by key');
   const unrequestedKey = Object.keys(messages).find((key) => requested[key] === undefined);
   if (unrequestedKey === undefined) return messages;
-  throw new WrongReply(`answered a poll of ${Object.keys(requested).join(', ')} with messages of key ${unrequestedKey}`);
+  throw new WrongReply(
+    `answered a poll of ${Object.keys(requested).join(', ')} with messages of key ${unrequestedKey}`,
+  );
 }
 
 function isOffsets(value: unknown): value is Record<string, number> {

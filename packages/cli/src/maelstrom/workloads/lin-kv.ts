@@ -37,11 +37,11 @@ export function linearizableKeyValueWorkload({ stream, keyCount, concurrency }: 
         slot.used = 1;
       }
       const { key } = slot;
-      switch (stream.below(3)) {
+      switch (stream.nextInt(3)) {
         case 0:
-          return { f: 'write', value: { key, value: stream.below(VALUE_COUNT) } };
+          return { f: 'write', value: { key, value: stream.nextInt(VALUE_COUNT) } };
         case 1:
-          return { f: 'cas', value: { key, value: [stream.below(VALUE_COUNT), stream.below(VALUE_COUNT)] } };
+          return { f: 'cas', value: { key, value: [stream.nextInt(VALUE_COUNT), stream.nextInt(VALUE_COUNT)] } };
         default:
           return { f: 'read', value: { key, value: null } };
       }
@@ -73,7 +73,11 @@ export function checkLinearizableKeyValue(history: readonly Operation[]): Findin
   const verdict = checkLinearizable(toRegisterHistory(history));
   const reasons = verdict.violation !== undefined ? [verdict.violation.sentence] : [];
   const undecidedReasons = verdict.reason !== null ? [verdict.reason] : [];
-  return toFindings(reasons, undecidedReasons, { keys: verdict.keys, operations: verdict.operations, states: verdict.states });
+  return toFindings(reasons, undecidedReasons, {
+    keys: verdict.keys,
+    operations: verdict.operations,
+    states: verdict.states,
+  });
 }
 
 /** Converts the history for the checker: invocations and completions, in order. */
@@ -82,11 +86,17 @@ export function toRegisterHistory(history: readonly Operation[]): HistoryEvent[]
   for (const { process, f, value, outcome, result, invokedAt, completedAt, invokedMs, completedMs } of history) {
     const argument = value as Argument;
     const commonFields = { process, f: f as HistoryEvent['f'], key: String(argument.key) };
-    events.push({ position: invokedAt, event: { ...commonFields, type: 'invoke', value: argument.value, time: invokedMs } });
+    events.push({
+      position: invokedAt,
+      event: { ...commonFields, type: 'invoke', value: argument.value, time: invokedMs },
+    });
     // The checker treats an operation without a completion as `info`.
     if (outcome === 'info') continue;
     const completionValue = f === 'read' ? result : argument.value;
-    events.push({ position: completedAt, event: { ...commonFields, type: outcome, value: completionValue, time: completedMs } });
+    events.push({
+      position: completedAt,
+      event: { ...commonFields, type: outcome, value: completionValue, time: completedMs },
+    });
   }
   return events.sort((a, b) => a.position - b.position).map(({ event }, index) => ({ index, ...event }));
 }

@@ -2,11 +2,11 @@
 
 import { canonicalJson } from '../protocol.ts';
 import {
+  computePercentiles,
   type Findings,
   formatExamples,
   isArray,
   type Operation,
-  computePercentiles,
   readField,
   toFindings,
   type Workload,
@@ -27,7 +27,7 @@ export function broadcastWorkload({ stream, topology: name }: WorkloadOptions): 
         return null;
       },
     }),
-    next: () => (stream.below(2) === 0 ? { f: 'read', value: null } : { f: 'broadcast', value: nextMessage++ }),
+    next: () => (stream.nextInt(2) === 0 ? { f: 'read', value: null } : { f: 'broadcast', value: nextMessage++ }),
     final: { f: 'read', value: null },
     check: (history) => checkGrowOnlySet(history, 'broadcast'),
   };
@@ -43,7 +43,7 @@ export function growOnlySetWorkload({ stream }: WorkloadOptions): Workload {
         return null;
       },
     }),
-    next: () => (stream.below(2) === 0 ? { f: 'read', value: null } : { f: 'add', value: nextElement++ }),
+    next: () => (stream.nextInt(2) === 0 ? { f: 'read', value: null } : { f: 'add', value: nextElement++ }),
     final: { f: 'read', value: null },
     check: (history) => checkGrowOnlySet(history, 'add'),
   };
@@ -57,10 +57,10 @@ interface Element {
   acknowledged: boolean;
   /** When the element was first known to be in the set: at its acknowledgement, or at the first read that returned it. */
   knownMs: number;
-  observed: boolean;
+  wasObserved: boolean;
   /** The start of the last read that missed the element after it was known. */
   missedMs: number;
-  missingAtTheEnd: string[];
+  nodesMissingIt: string[];
   duplicated: boolean;
 }
 
@@ -89,9 +89,9 @@ function getOrAddElement(elements: Map<unknown, Element>, value: unknown): Eleme
       attempted: false,
       acknowledged: false,
       knownMs: Number.POSITIVE_INFINITY,
-      observed: false,
+      wasObserved: false,
       missedMs: Number.NEGATIVE_INFINITY,
-      missingAtTheEnd: [],
+      nodesMissingIt: [],
       duplicated: false,
     };
     elements.set(key, element);
@@ -113,7 +113,7 @@ function recordSeen(elements: Map<unknown, Element>, read: Operation): void {
     const element = getOrAddElement(elements, value);
     if (inThisRead.has(element)) element.duplicated = true;
     inThisRead.add(element);
-    element.observed = true;
+    element.wasObserved = true;
     element.knownMs = Math.min(element.knownMs, read.completedMs);
   }
 }
@@ -123,17 +123,17 @@ function recordMissed(elements: Map<unknown, Element>, read: Operation): void {
   for (const element of elements.values()) {
     if (returnedElements.has(element) || element.knownMs > read.invokedMs) continue;
     element.missedMs = Math.max(element.missedMs, read.invokedMs);
-    if (read.final) element.missingAtTheEnd.push(read.node);
+    if (read.final) element.nodesMissingIt.push(read.node);
   }
 }
 
 function summarize(elements: readonly Element[], reads: readonly Operation[]): Findings {
-  const knownElements = elements.filter((element) => element.acknowledged || element.observed);
-  const lost = knownElements.filter((element) => element.missingAtTheEnd.length > 0);
+  const knownElements = elements.filter((element) => element.acknowledged || element.wasObserved);
+  const lost = knownElements.filter((element) => element.nodesMissingIt.length > 0);
   const phantomElements = elements.filter((element) => !element.attempted);
   const duplicated = elements.filter((element) => element.duplicated);
   const finalReads = reads.filter((read) => read.final);
-  const stable = knownElements.filter((element) => element.missingAtTheEnd.length === 0 && finalReads.length > 0);
+  const stable = knownElements.filter((element) => element.nodesMissingIt.length === 0 && finalReads.length > 0);
   const latencies = stable.map((element) => Math.max(0, element.missedMs - element.knownMs));
   const violations: string[] = [];
   if (lost.length > 0) violations.push(describeLost(lost));
@@ -157,7 +157,7 @@ function summarize(elements: readonly Element[], reads: readonly Operation[]): F
 }
 
 function describeLost(lost: readonly Element[]): string {
-  const nodes = [...new Set(lost.flatMap((element) => element.missingAtTheEnd))].sort();
+  const nodes = [...new Set(lost.flatMap((element) => element.nodesMissingIt))].sort();
   const examples = formatExamples(lost.map(({ value }) => value));
   return `${lost.length} known elements are lost, missing from the final reads of ${nodes.join(', ')}: ${examples}`;
 }

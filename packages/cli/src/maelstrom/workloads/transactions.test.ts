@@ -15,7 +15,8 @@ function findAnomalies(model: ConsistencyModel, ...transactions: Transaction[]):
   const history = transactions.map((each, i) => ({ ...each, invokedAt: 2 * i, completedAt: 2 * i + 1 }) as Operation);
   return Object.keys(checkTxnHistory(history, model).figures['anomalies'] as object);
 }
-const registerAnomalies = (...transactions: Transaction[]): string[] => findAnomalies('read-committed', ...transactions);
+const registerAnomalies = (...transactions: Transaction[]): string[] =>
+  findAnomalies('read-committed', ...transactions);
 const listAnomalies = registerAnomalies;
 
 describe('registers', () => {
@@ -71,9 +72,9 @@ describe('lists', () => {
     const reads = [null, [1], [1, 2, 3]].map((list) => committed(['r', 1, list]));
     expect(listAnomalies(...appends, ...reads)).toEqual([]);
     // Reads after the transaction's own append do not show the order that other transactions see.
-    expect(listAnomalies(...appends, committed(['append', 1, 9], ['r', 1, [9]]), committed(['r', 1, [1, 2, 3, 9]]))).toEqual(
-      [],
-    );
+    expect(
+      listAnomalies(...appends, committed(['append', 1, 9], ['r', 1, [9]]), committed(['r', 1, [1, 2, 3, 9]])),
+    ).toEqual([]);
     expect(listAnomalies(committed(['append', 1, 1], ['r', 1, [1]], ['append', 1, 2], ['r', 1, [1, 2]]))).toEqual([]);
   });
 

@@ -25,7 +25,7 @@ export function transactionWorkload(options: WorkloadOptions, write: 'w' | 'appe
   let nextKey = slots.length;
   const nextOperation = (): MicroOperation => {
     const slot = stream.pick(slots);
-    if (stream.below(2) === 0) return ['r', slot.key, null];
+    if (stream.nextInt(2) === 0) return ['r', slot.key, null];
     if (slot.used >= (maxWritesPerKey ?? DEFAULT_WRITES_PER_KEY)) {
       slot.key = nextKey++;
       slot.used = 0;
@@ -33,7 +33,7 @@ export function transactionWorkload(options: WorkloadOptions, write: 'w' | 'appe
     return [write, slot.key, ++slot.used];
   };
   const next = (): Invocation => {
-    const length = 1 + stream.below(maxTransactionLength ?? DEFAULT_LENGTH);
+    const length = 1 + stream.nextInt(maxTransactionLength ?? DEFAULT_LENGTH);
     return { f: 'txn', value: Array.from({ length }, nextOperation) };
   };
   return {

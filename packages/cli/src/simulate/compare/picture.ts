@@ -43,7 +43,11 @@ ${[...grid, ...axis, ...lines, ...drawLabels(results, x, y)].join('\n')}
 }
 
 /** Returns the labels at the ends of the lines, moved apart where they would overlap. */
-function drawLabels(results: readonly Compared[], x: (members: number) => number, y: (messages: number) => number): string[] {
+function drawLabels(
+  results: readonly Compared[],
+  x: (members: number) => number,
+  y: (messages: number) => number,
+): string[] {
   const ends = results.map(({ name, growth }, i) => {
     const { members = 31, messages = 1 } = growth.at(-1) ?? {};
     return { name, i, fromPx: x(members) + 12, atPx: y(messages) };

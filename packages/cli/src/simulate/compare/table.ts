@@ -26,7 +26,10 @@ export function formatComparison(results: readonly Compared[], markdown: boolean
       ({ growth }) => growth.map(({ members, messages }) => `${members}: ${Math.round(messages)}`).join(', '),
     ],
   ];
-  const table = [['', ...results.map(({ name }) => name)], ...rows.map(([title, formatCell]) => [title, ...results.map(formatCell)])];
+  const table = [
+    ['', ...results.map(({ name }) => name)],
+    ...rows.map(([title, formatCell]) => [title, ...results.map(formatCell)]),
+  ];
   return markdown ? toMarkdown(table) : toPlainText(table);
 }
 

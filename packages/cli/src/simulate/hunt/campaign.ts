@@ -15,7 +15,7 @@ export interface CampaignOptions {
   /** Whether to continue after the first violation. */
   readonly keepGoing: boolean;
   /** The progress of earlier sessions. */
-  readonly before: CampaignProgress;
+  readonly earlierProgress: CampaignProgress;
   readonly onChunk: (progress: CampaignProgress) => void;
   /** Called as soon as a seed has a violation. The callback may use the thread until its promise settles. */
   readonly onViolation: (violation: FoundViolation, thread: WorkerThread) => Promise<void>;
@@ -36,8 +36,8 @@ export class Campaign {
 
   constructor(options: CampaignOptions) {
     this.#options = options;
-    this.#ledger = new SeedLedger(options.from, options.seeds, options.before.done);
-    this.#report = options.before.report;
+    this.#ledger = new SeedLedger(options.from, options.seeds, options.earlierProgress.done);
+    this.#report = options.earlierProgress.report;
   }
 
   get interrupted(): boolean {
@@ -50,7 +50,7 @@ export class Campaign {
   }
 
   get progress(): CampaignProgress {
-    const realMs = this.#options.before.realMs + this.#elapsedMs();
+    const realMs = this.#options.earlierProgress.realMs + this.#elapsedMs();
     return { done: this.#ledger.done, report: this.#report, realMs };
   }
 
@@ -88,7 +88,7 @@ export class Campaign {
   #claimChunk(msPerSeed: number, threadCount: number): { readonly from: number; readonly seeds: number } | null {
     if (this.#hasFoundViolation || this.#failure !== null || this.#elapsedMs() >= this.#options.forMs) return null;
     // Chunks get smaller towards the end, so that all threads finish at about the same time.
-    const fairShare = Math.ceil(this.#ledger.left / (2 * threadCount));
+    const fairShare = Math.ceil(this.#ledger.remaining / (2 * threadCount));
     return this.#ledger.claim(Math.min(Math.round(CHUNK_MS / msPerSeed), fairShare, MAX_CHUNK_SEEDS));
   }
 

@@ -44,7 +44,9 @@ function formatCoverageGrowth(report: CampaignReport): readonly string[] {
     percent === 0
       ? 'none of them new in the last half of the seeds'
       : `${percent} % of them new in the last half of the seeds, so more seeds will show more`;
-  return [formatRow('coverage', `${formatCount(novelty.orders)} distinct sequences of four events at a member, ${trend}`)];
+  return [
+    formatRow('coverage', `${formatCount(novelty.orders)} distinct sequences of four events at a member, ${trend}`),
+  ];
 }
 
 function formatRow(name: string, text: string): string {

@@ -51,7 +51,7 @@ export class Findings {
     this.#options = options;
   }
 
-  fileOf(violation: FoundViolation): string {
+  tracePath(violation: FoundViolation): string {
     return join(this.#options.directory, traceFileName(violation));
   }
 
@@ -71,7 +71,7 @@ export class Findings {
     this.#save(violation, trace);
     this.#savedTraces.set(name, { violation, trace });
     // Threads find seeds in any order. The files that remain must not depend on that order.
-    if (previous !== undefined) rmSync(this.fileOf(previous.violation), { force: true });
+    if (previous !== undefined) rmSync(this.tracePath(previous.violation), { force: true });
   }
 
   /**
@@ -93,7 +93,7 @@ export class Findings {
     }
     const trace = this.#savedTraces.get(name)?.trace ?? null;
     if (trace === null) return 'gone';
-    const file = this.fileOf(violation);
+    const file = this.tracePath(violation);
     terminal.progress(
       `The run of seed ${violation.seed} is saved in ${file}. Shrinking it; Ctrl-C keeps the smallest so far.`,
     );
@@ -145,7 +145,7 @@ export class Findings {
 
   /** Replaces the file atomically, because the process may be killed at any time. */
   #save(violation: FoundViolation, trace: Trace): void {
-    const file = this.fileOf(violation);
+    const file = this.tracePath(violation);
     const temporary = `${file}.${process.pid}.tmp`;
     writeTrace(temporary, trace);
     replaceFile(temporary, file);

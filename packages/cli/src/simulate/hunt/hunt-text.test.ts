@@ -2,12 +2,12 @@ import type { CampaignReport } from '@polder/core/simulation';
 import { expect, test } from 'vitest';
 import { firstPerRule, traceFileName } from './findings.ts';
 import {
+  findMissedExpectations,
   formatFinding,
-  formatProgress,
-  type HuntResult,
   formatHuntJson,
   formatHuntSummary,
-  findMissedExpectations,
+  formatProgress,
+  type HuntResult,
 } from './hunt-text.ts';
 
 const REPORT: CampaignReport = {
@@ -61,9 +61,13 @@ test('the summary has the result, the speed and the counts', () => {
 test('a missing expected event fails a campaign of 100 seeds, and is only reported in a smaller one (D5)', () => {
   const withMissingEvent = { sometimes: { 'the leader changes': 0, 'a snapshot is installed': 3 } };
   expect(findMissedExpectations({ ...REPORT, ...withMissingEvent })).toEqual(['the leader changes']);
-  expect(formatHuntSummary(createResult(withMissingEvent))).toContain('Never seen: the leader changes. The campaign fails');
+  expect(formatHuntSummary(createResult(withMissingEvent))).toContain(
+    'Never seen: the leader changes. The campaign fails',
+  );
   expect(findMissedExpectations({ ...REPORT, ...withMissingEvent, seeds: 99 })).toEqual([]);
-  expect(formatHuntSummary(createResult({ ...withMissingEvent, seeds: 99 }))).toContain('This fails a campaign only with 100 or more seeds');
+  expect(formatHuntSummary(createResult({ ...withMissingEvent, seeds: 99 }))).toContain(
+    'This fails a campaign only with 100 or more seeds',
+  );
   expect(findMissedExpectations(REPORT)).toEqual([]);
 });
 

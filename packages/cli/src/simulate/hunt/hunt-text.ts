@@ -116,10 +116,17 @@ export function formatShrunkRun(
     report === null
       ? []
       : ['', drawRun({ ...report, story }), ...formatFrames(trace.frames, story).map((line) => `  ${line}`)];
-  return [formatViolationHeading(violation, seed), `  ${formatShrinkResult(size, runs)}: ${remaining}`, ...drawing].join('\n');
+  return [
+    formatViolationHeading(violation, seed),
+    `  ${formatShrinkResult(size, runs)}: ${remaining}`,
+    ...drawing,
+  ].join('\n');
 }
 
-export function formatViolationHeading({ rule, sentence }: Pick<FoundViolation, 'rule' | 'sentence'>, seed: number): string {
+export function formatViolationHeading(
+  { rule, sentence }: Pick<FoundViolation, 'rule' | 'sentence'>,
+  seed: number,
+): string {
   return `${describeViolation(rule, seed)}:\n  ${sentence}`;
 }
 
@@ -160,7 +167,9 @@ export function formatProgress({ report, session, sessionMs, fraction }: HuntPro
     ...(expectedEvents === 0 ? [] : [`seen ${expectedEvents - unseen(report).length}/${expectedEvents}`]),
     report.violations.length === 0 ? 'no violation' : pluralize(report.violations.length, 'violation'),
   ];
-  const progressPrefix = showBar ? `[${'█'.repeat(filled)}${'░'.repeat(20 - filled)}] ` : `${Math.floor(fraction * 100)} %  `;
+  const progressPrefix = showBar
+    ? `[${'█'.repeat(filled)}${'░'.repeat(20 - filled)}] `
+    : `${Math.floor(fraction * 100)} %  `;
   return progressPrefix + parts.join('  ');
 }
 
@@ -228,8 +237,13 @@ const FAULT_LABELS = new Map([
   ['control', 'operator command'],
 ]);
 
-function formatCounts(counts: Readonly<Record<string, number | undefined>>, labels?: ReadonlyMap<string, string>): string {
-  const parts = Object.entries(counts).map(([name, count]) => `${labels?.get(name) ?? name} ${formatCount(count ?? 0)}`);
+function formatCounts(
+  counts: Readonly<Record<string, number | undefined>>,
+  labels?: ReadonlyMap<string, string>,
+): string {
+  const parts = Object.entries(counts).map(
+    ([name, count]) => `${labels?.get(name) ?? name} ${formatCount(count ?? 0)}`,
+  );
   return parts.length === 0 ? 'none' : parts.join(', ');
 }
 

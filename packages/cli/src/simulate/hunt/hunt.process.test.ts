@@ -47,7 +47,9 @@ beforeEach(() => {
 
 /** Runs the command. If `signal` is given, sends it once the scenario prints that it is in a busy loop. */
 async function polder(commandLine: string, signal?: NodeJS.Signals) {
-  const child = spawn(process.execPath, [join(PACKAGES, 'cli/bin/polder.js'), ...commandLine.split(' ')], { cwd: folder });
+  const child = spawn(process.execPath, [join(PACKAGES, 'cli/bin/polder.js'), ...commandLine.split(' ')], {
+    cwd: folder,
+  });
   let [out, progress] = ['', ''];
   child.stdout.on('data', (chunk) => (out += chunk));
   child.stderr.on('data', (chunk) => {

@@ -7,19 +7,19 @@ import { CommandError, ExitCode, messageOf } from '../../exit-code.ts';
 import { polderCommand, shellWord } from '../../shell-word.ts';
 import type { Terminal } from '../../terminal.ts';
 import { ProgressLine } from '../progress-line.ts';
-import { type ScenarioFlags, type ScenarioSource, sourceOf, toScenarioFlags } from '../scenarios.ts';
+import { resolveScenarioSource, type ScenarioFlags, type ScenarioSource, toScenarioFlags } from '../scenarios.ts';
 import type { Result } from '../threads/jobs.ts';
 import { Interrupted, type WorkerThread, withThreads } from '../threads/worker-thread.ts';
 import { Campaign } from './campaign.ts';
 import { Findings, firstPerRule, reportPath, type WrittenFinding, writePage } from './findings.ts';
 import {
+  findMissedExpectations,
   formatFinding,
+  formatHuntJson,
+  formatHuntSummary,
   formatProgress,
   type HuntProgress,
   type HuntResult,
-  formatHuntJson,
-  formatHuntSummary,
-  findMissedExpectations,
 } from './hunt-text.ts';
 import { formatMergeAdvice, type Part, type PartSelector, partResultPath, resolvePart } from './part.ts';
 import { assertSameCampaign, type CampaignProgress, readResumeFile, writeResumeFile } from './resume-file.ts';
@@ -43,7 +43,7 @@ export async function hunt(flags: HuntFlags, terminal: Terminal, signal: AbortSi
   if (flags.seeds === undefined && flags.for === undefined) {
     throw new CommandError(ExitCode.unknown, 'The hunt has no limit. Set one, such as --seeds 1000 or --for 10m.');
   }
-  const source = sourceOf(flags);
+  const source = resolveScenarioSource(flags);
   const part = flags.part === undefined ? undefined : resolvePart(flags.part, flags);
   const { seeds = Number.POSITIVE_INFINITY } = part ?? flags;
   const threadCount = Math.min(flags.threads ?? availableParallelism(), seeds);
@@ -92,7 +92,7 @@ class Hunt {
       seeds,
       forMs: this.#flags.for ?? Number.POSITIVE_INFINITY,
       keepGoing: this.#flags.keepGoing ?? false,
-      before,
+      earlierProgress: before,
       onChunk: save,
       onViolation: (violation, thread) => this.#findings.record(violation, thread, (text) => line.print(text)),
     });
@@ -110,7 +110,11 @@ class Hunt {
     else if (report.violations.length === 0) throw failure;
     else this.#terminal.progress(`The search stopped early: ${messageOf(failure)}`);
     const earlierSeeds = new Set(before.report.violations.map(({ seed }) => seed));
-    const findings = await this.#explainAll(this.#selectViolations(report, earlierSeeds), earlierSeeds, first as WorkerThread);
+    const findings = await this.#explainAll(
+      this.#selectViolations(report, earlierSeeds),
+      earlierSeeds,
+      first as WorkerThread,
+    );
     return {
       report,
       realSeconds: realMs / 1_000,
@@ -138,8 +142,8 @@ class Hunt {
       if (error instanceof Interrupted) throw new CommandError(ExitCode.failure, 'Interrupted before the first seed.');
       throw error;
     }
-    const { empty, hash, isInLab } = description;
-    this.#canRewind = isInLab;
+    const { empty, hash, canRewind } = description;
+    this.#canRewind = canRewind;
     const fresh: CampaignProgress = { done: [], report: empty, realMs: 0 };
     if (path === undefined) return { before: fresh, save: () => {} };
     const identity = { scenario: toScenarioFlags(this.#source).join(' '), hash, hashOfSeed, ...(part && { part }) };
@@ -154,7 +158,7 @@ class Hunt {
     // An earlier session may have ended before it had shrunk a trace. The HTML report is written last, so it marks
     // completion.
     const isUnexplained = (violation: FoundViolation): boolean => {
-      const file = this.#findings.fileOf(violation);
+      const file = this.#findings.tracePath(violation);
       return !earlierSeeds.has(violation.seed) || !existsSync(file) || !existsSync(reportPath(file));
     };
     if (this.#flags.keepGoing === true) return firstPerRule(violations).filter(isUnexplained);

@@ -5,7 +5,7 @@ import { polderCommand, shellWord } from '../../shell-word.ts';
 import type { Terminal } from '../../terminal.ts';
 import { pluralize } from '../duration.ts';
 import { splitFlags } from '../scenarios.ts';
-import { type HuntResult, formatHuntJson, formatHuntSummary, findMissedExpectations } from './hunt-text.ts';
+import { findMissedExpectations, formatHuntJson, formatHuntSummary, type HuntResult } from './hunt-text.ts';
 import type { Part } from './part.ts';
 import { type ResumeFile, readResumeFile } from './resume-file.ts';
 
@@ -38,7 +38,9 @@ export function mergeParts(paths: readonly string[], flags: { readonly json?: bo
     findings: [],
   };
   terminal.data(
-    flags.json === true ? JSON.stringify({ ...JSON.parse(formatHuntJson(result)), ...problems }) : formatHuntSummary(result),
+    flags.json === true
+      ? JSON.stringify({ ...JSON.parse(formatHuntJson(result)), ...problems })
+      : formatHuntSummary(result),
   );
   for (const line of formatProblems(problems, selected)) terminal.progress(line);
   for (const line of formatRerunHint(result.report, selected[0] as PartFile)) terminal.progress(line);

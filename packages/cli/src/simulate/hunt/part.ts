@@ -51,7 +51,9 @@ export function resolvePart(
   }
   if (seeds < count)
     throw usageError(`${name} needs at least ${count} seeds, so that each part has one. Use fewer parts.`);
-  const [firstOffset, endOffset] = [index - 1, index].map((partsBefore) => Math.floor((partsBefore * seeds) / count)) as [number, number];
+  const [firstOffset, endOffset] = [index - 1, index].map((partsBefore) =>
+    Math.floor((partsBefore * seeds) / count),
+  ) as [number, number];
   return { index, count, from: from + firstOffset, seeds: endOffset - firstOffset, whole: { from, seeds } };
 }
 

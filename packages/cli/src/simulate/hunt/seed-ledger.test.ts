@@ -20,7 +20,7 @@ test('hands out each pending seed once, in order, in chunks of any size', () => 
         const expected = Array.from({ length: seeds }, (_, i) => from + i).filter((seed) => !alreadyDone.has(seed));
         const claimed: number[] = [];
         for (let i = 0; ; i++) {
-          expect(ledger.left).toBe(expected.length - claimed.length);
+          expect(ledger.remaining).toBe(expected.length - claimed.length);
           const chunk = ledger.claim(chunkSizes[i % chunkSizes.length] ?? 1);
           if (chunk === null) break;
           claimed.push(...expandRanges([[chunk.from, chunk.from + chunk.seeds - 1]]));

@@ -14,12 +14,14 @@ export class SeedLedger {
     this.#nextSeed = from;
     this.#lastSeed = from + seeds - 1;
     this.#doneRanges = mergeRanges(done);
-    const overlaps = this.#doneRanges.map(([first, last]) => Math.min(last, this.#lastSeed) - Math.max(first, from) + 1);
+    const overlaps = this.#doneRanges.map(
+      ([first, last]) => Math.min(last, this.#lastSeed) - Math.max(first, from) + 1,
+    );
     this.#remaining = seeds - overlaps.reduce((sum, count) => sum + Math.max(0, count), 0);
   }
 
   /** The number of seeds that are neither done nor running. */
-  get left(): number {
+  get remaining(): number {
     return this.#remaining;
   }
 

@@ -143,13 +143,23 @@ function watchExpress({ application, Router }: Express): void {
   const mountedApps = new WeakMap<object, object>();
   const getRouter = (app: object): ExpressRouter =>
     'lazyrouter' in app ? (Reflect.get(app, '_router') ?? {}) : Reflect.get(app, 'router');
-  afterCall<ExpressRouter>('use' in Router.prototype ? Router.prototype : Router, 'use', ({ stack = [] }, [firstArgument]) => {
-    const [path] = [firstArgument].flat();
-    for (const layer of stack) if (!mountPaths.has(layer)) mountPaths.set(layer, typeof path === 'string' ? path : '');
-  });
+  afterCall<ExpressRouter>(
+    'use' in Router.prototype ? Router.prototype : Router,
+    'use',
+    ({ stack = [] }, [firstArgument]) => {
+      const [path] = [firstArgument].flat();
+      for (const layer of stack)
+        if (!mountPaths.has(layer)) mountPaths.set(layer, typeof path === 'string' ? path : '');
+    },
+  );
   afterCall<object>(application, 'use', (app, args) => {
     const [lastArgument, layer] = [args.at(-1), getRouter(app).stack?.at(-1)];
-    if (typeof lastArgument !== 'function' || !('handle' in lastArgument && 'set' in lastArgument) || layer === undefined) return;
+    if (
+      typeof lastArgument !== 'function' ||
+      !('handle' in lastArgument && 'set' in lastArgument) ||
+      layer === undefined
+    )
+      return;
     mountedApps.set(layer, lastArgument);
     visitedObjects.add(lastArgument);
   });
@@ -182,9 +192,16 @@ function watchKoa(prototype: object): void {
 function watchHono(prototype: object): void {
   const routesByRouter = new WeakMap<object, DeclaredRoute[]>();
   afterCall<object>(prototype, 'add', (router, [method, path]) => {
-    routesByRouter.set(router, [...(routesByRouter.get(router) ?? []), ...toDeclaredRoutes([String(method)], path, '')]);
+    routesByRouter.set(router, [
+      ...(routesByRouter.get(router) ?? []),
+      ...toDeclaredRoutes([String(method)], path, ''),
+    ]);
   });
-  afterCall<object>(prototype, 'match', (router) => isFirstVisit(router) && reportRoutes(routesByRouter.get(router) ?? []));
+  afterCall<object>(
+    prototype,
+    'match',
+    (router) => isFirstVisit(router) && reportRoutes(routesByRouter.get(router) ?? []),
+  );
 }
 
 /** Feathers extends an Express or Koa application, but does its own routing. */

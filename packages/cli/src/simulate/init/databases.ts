@@ -161,7 +161,7 @@ function findTypeormMigrator(project: Project): Migrator | null {
     (script) => /(?:--dataSource|\s-d)[= ](\S+)/.exec(script)?.[1] ?? [],
   );
   const defaultFiles = project.files.filter((file) => /(?:data-?source|ormconfig)\.[cm]?[jt]s$/i.test(file));
-  const [file] = [...matches, ...defaultFiles].flatMap((path) => project.variantsOf(path));
+  const [file] = [...matches, ...defaultFiles].flatMap((path) => project.findVariants(path));
   if (file === undefined) return null;
   return {
     migrations: `TypeORM, with ${file}`,

@@ -76,7 +76,7 @@ async function probeWith(start: StartCommand, environment: Environment, options:
   const { sql, extensions, redis } = databases;
   const env = { ...environment.inherited, ...environment.overrides };
   const hints: Hints = {
-    documented: readOpenApiFile(project),
+    documentedRoutes: readOpenApiFile(project),
     paths: findPathLiterals(project.read(start.file)),
     ports: Object.entries(env).flatMap(([name, value]) =>
       /^(?:APP_|API_|HTTP_|SERVER_)?PORT$/.test(name) ? [Number(value)] : [],

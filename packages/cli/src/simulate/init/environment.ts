@@ -39,7 +39,9 @@ export function findEnvironment(project: Project, servers: Servers, fromScript: 
   const isLoadedByNode = Object.values(project.scripts).some((script) => /--env-file\S*[= ]\.env(?:\s|$)/.test(script));
   const exampleVariables = example === undefined ? {} : readVariables(project, example);
   const dotEnvVariables = project.has('.env') ? readVariables(project, '.env') : {};
-  const fillsBlanks = Object.keys(dotEnvVariables).some((name) => exampleVariables[name] === '' && dotEnvVariables[name] !== '' && !isSecret(name));
+  const fillsBlanks = Object.keys(dotEnvVariables).some(
+    (name) => exampleVariables[name] === '' && dotEnvVariables[name] !== '' && !isSecret(name),
+  );
   const needsDotEnv = example === undefined ? isLoadedByNode && project.has('.env') : fillsBlanks;
   const files = [...(example === undefined ? [] : [example]), ...(needsDotEnv ? ['.env'] : [])];
   const inherited = { ...exampleVariables, ...(needsDotEnv && dotEnvVariables) };

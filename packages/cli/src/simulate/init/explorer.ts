@@ -31,7 +31,7 @@ export interface Exploration {
 /** What is known before the service runs. */
 export interface Hints {
   /** The routes of an OpenAPI file. */
-  readonly documented: readonly Route[];
+  readonly documentedRoutes: readonly Route[];
   /**
    * Strings in the program that look like paths. One is taken for a route only if its response differs from the
    * response to an unknown path.
@@ -57,7 +57,17 @@ const ACCOUNT_NUMBER = '67200000';
 /** The statuses with which a service rejects an invalid body, with or without validation. */
 const REJECTION_STATUSES = [400, 422, 500];
 const UNKNOWN_PATH = '/no-such-route';
-const DOCUMENTATION_PATHS = ['/docs', '/doc', '/api', '/api/docs', '/api-docs', '/swagger', '/documentation', '/openapi', ''];
+const DOCUMENTATION_PATHS = [
+  '/docs',
+  '/doc',
+  '/api',
+  '/api/docs',
+  '/api-docs',
+  '/swagger',
+  '/documentation',
+  '/openapi',
+  '',
+];
 const DOCUMENT_ENDINGS = ['-json', '.json', '/json', '/openapi.json', '/swagger.json', '/swagger-ui-init.js', ''];
 const DOCUMENTATION_PATTERN =
   /swagger|openapi|graphi?ql|\/(?:api-)?doc(?:s|umentation)?(?:-json|-yaml)?(?:\/(?:json|yaml|static.*))?$|\/reference$/i;
@@ -75,7 +85,7 @@ export class Explorer {
   /** Why a route crashed the service, by `routeKey`. */
   readonly crashes = new Map<string, string>();
   /** The `routeKey` of the most recently requested route, or null. */
-  current: string | null = null;
+  currentRouteKey: string | null = null;
   readonly #hints: Hints;
   readonly #declaredRoutes = new Map<string, Route>();
   #missingFields: (readonly string[])[] = [];
@@ -109,7 +119,7 @@ export class Explorer {
     this.#fetch = client.fetch;
     this.#headers = {};
     this.#creationResponses.clear();
-    this.current = null;
+    this.currentRouteKey = null;
     let startupMs = 0;
     for (; client.ports().length === 0 && startupMs < STARTUP_LIMIT_MS; startupMs += PAUSE_MS) await sleep(PAUSE_MS);
     await sleep(PAUSE_MS);
@@ -137,7 +147,7 @@ export class Explorer {
   async #findRoutes(): Promise<Route[]> {
     const servedDocument = await this.#fetchOpenApi();
     const declared = [...this.#declaredRoutes.values()].filter(({ path }) => !servedDocument?.isViewerPath(path));
-    const knownRoutes = mergeRoutes(declared, servedDocument?.routes ?? this.#hints.documented);
+    const knownRoutes = mergeRoutes(declared, servedDocument?.routes ?? this.#hints.documentedRoutes);
     const candidates = knownRoutes.length > 0 ? knownRoutes : await this.#confirmPaths();
     const eligible = candidates.filter(
       ({ method, path }) => !DOCUMENTATION_PATTERN.test(path) && !ENDS_SESSION.test(`${method} ${path}`),
@@ -179,7 +189,8 @@ export class Explorer {
       const fingerprints = new Set<string>();
       for (const method of new Set(['GET', ...METHODS])) {
         const fingerprint = await fetchFingerprint(method, path);
-        const isHandled = !fingerprint.startsWith('405') && fingerprint !== (await fetchFingerprint(method, UNKNOWN_PATH));
+        const isHandled =
+          !fingerprint.startsWith('405') && fingerprint !== (await fetchFingerprint(method, UNKNOWN_PATH));
         if (isHandled && !fingerprints.has(fingerprint)) routes.push({ method, path });
         fingerprints.add(fingerprint);
       }
@@ -243,7 +254,9 @@ export class Explorer {
     const body = isBodyUnknown ? await learnBody(send) : route.body;
     const firstTry = await this.#sendAndRecord(body === undefined ? route : { ...route, body });
     const repaired =
-      body !== undefined && REJECTION_STATUSES.includes(firstTry.status ?? 0) ? await repairBody(body, send) : undefined;
+      body !== undefined && REJECTION_STATUSES.includes(firstTry.status ?? 0)
+        ? await repairBody(body, send)
+        : undefined;
     if (repaired === undefined) return firstTry;
     const secondTry = await this.#sendAndRecord({ ...route, body: repaired });
     // Keeps the original failure too, so that the repair does not hide a bug.
@@ -263,7 +276,7 @@ export class Explorer {
   async #send(route: Route): Promise<Reply> {
     const crash = this.crashes.get(routeKey(route));
     if (crash !== undefined) return { status: null, text: crash, cookie: '' };
-    this.current = routeKey(route);
+    this.currentRouteKey = routeKey(route);
     this.#printedError = null;
     const path = route.path.replace(/:(\w+)/g, (_, name: string, offset: number) => {
       const created = this.#creationResponses.get(route.path.slice(0, offset - 1)) ?? '';

@@ -11,7 +11,7 @@ import { type Discovery, discover } from './discovery.ts';
 import { type Exploration, isSuccess, type TriedRoute } from './explorer.ts';
 import { literal } from './literal.ts';
 import { Project } from './project.ts';
-import { isBroken, generateScenario } from './scenario-text.ts';
+import { generateScenario, isBroken } from './scenario-text.ts';
 import { findStartCommands } from './start.ts';
 
 export interface InitFlags {

@@ -61,8 +61,8 @@ async function run(request: ProbeRequest): Promise<ProbeResult> {
     const { violation } = await record(probe, 1);
     if (violation === null || exploration !== null) break;
     failure = violation.sentence;
-    if (explorer.current === null || explorer.crashes.has(explorer.current)) break;
-    explorer.crashes.set(explorer.current, failure);
+    if (explorer.currentRouteKey === null || explorer.crashes.has(explorer.currentRouteKey)) break;
+    explorer.crashes.set(explorer.currentRouteKey, failure);
   }
   const lines = output.flatMap((each) => each.split('\n')).filter((line) => !/^\s*(?:at |$)/.test(line));
   return {

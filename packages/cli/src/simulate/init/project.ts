@@ -68,7 +68,7 @@ export class Project {
   }
 
   /** Returns the file that an import of this path resolves to, or null. */
-  moduleAt(path: string): string | null {
+  resolveModule(path: string): string | null {
     const paths = [path, join(path, 'index')].flatMap((stem) => EXTENSIONS.map((extension) => stem + extension));
     const found = [...paths, path.replace(/js$/, 'ts')].find((each) => this.has(each));
     return found === undefined ? null : relative(this.folder, resolve(this.folder, found)).split(sep).join('/');
@@ -78,12 +78,15 @@ export class Project {
    * Returns the source and the compiled file of a module, if they exist. The source comes first, because a build may be
    * stale. The exception is a project with decorators, whose metadata only its own compiler emits correctly.
    */
-  variantsOf(path: string): string[] {
+  findVariants(path: string): string[] {
     const normalizedPath = path.replace(/^\.\//, '').replace(/\/$/, '/index');
-    const [, pathInOutput] = new RegExp(`^(?:${OUTPUT_FOLDERS.join('|')})/(.*?)(?:\\.[cm]?js)?$`).exec(normalizedPath) ?? [];
+    const [, pathInOutput] =
+      new RegExp(`^(?:${OUTPUT_FOLDERS.join('|')})/(.*?)(?:\\.[cm]?js)?$`).exec(normalizedPath) ?? [];
     const sources =
-      pathInOutput === undefined ? [] : [`src/${pathInOutput}.ts`, `${pathInOutput}.ts`, `src/${pathInOutput}.mts`, `${pathInOutput}.mts`];
-    const source = [...sources, normalizedPath].map((each) => this.moduleAt(each)).find((each) => each !== null);
+      pathInOutput === undefined
+        ? []
+        : [`src/${pathInOutput}.ts`, `${pathInOutput}.ts`, `src/${pathInOutput}.mts`, `${pathInOutput}.mts`];
+    const source = [...sources, normalizedPath].map((each) => this.resolveModule(each)).find((each) => each !== null);
     if (source === undefined) return [];
     if (!/\.[cm]?ts$/.test(source)) return [source];
     const stem = source.replace(/ts$/, 'js');

@@ -25,7 +25,7 @@ const MAX_DEPTH = 5;
  */
 export function findStartCommands(project: Project, namedFile?: string): [StartCommand, ...StartCommand[]] {
   const toCommands = (path: string, origin: string): StartCommand[] =>
-    project.variantsOf(path).map((file) => ({ file, args: [], env: {}, origin }));
+    project.findVariants(path).map((file) => ({ file, args: [], env: {}, origin }));
   const candidates =
     namedFile === undefined
       ? [
@@ -33,7 +33,10 @@ export function findStartCommands(project: Project, namedFile?: string): [StartC
           project.main === null ? [] : toCommands(project.main, '"main" of package.json'),
           ...COMMON_ENTRY_FILES.map((path) => toCommands(path, 'guessed by its name')),
         ]
-      : [toCommands(namedFile, 'as given').filter(({ file }) => file === project.moduleAt(namedFile)), toCommands(namedFile, 'as given')];
+      : [
+          toCommands(namedFile, 'as given').filter(({ file }) => file === project.resolveModule(namedFile)),
+          toCommands(namedFile, 'as given'),
+        ];
   const [first, ...others] = candidates.find(({ length }) => length > 0) ?? [];
   if (first !== undefined) return [first, ...others];
   const reason =
@@ -54,7 +57,9 @@ function findInScript(project: Project, name: string, depth: number): StartComma
     const runnerIndex = words.findIndex((word) => RUNNERS.test(word) || /^(?:npm|pnpm|yarn)$/.test(word));
     if (runnerIndex < 0) continue;
     // Only a shell knows the value of a word with a dollar sign.
-    const assignments = words.slice(0, runnerIndex).flatMap((word) => (/^\w+=[^$`]*$/.test(word) ? [word.split(/=(.*)/s, 2)] : []));
+    const assignments = words
+      .slice(0, runnerIndex)
+      .flatMap((word) => (/^\w+=[^$`]*$/.test(word) ? [word.split(/=(.*)/s, 2)] : []));
     const [runner = '', ...rest] = words.slice(runnerIndex);
     const commands = RUNNERS.test(runner)
       ? parseRunnerArgs(project, runner, rest).map((each) => ({ ...each, env: {}, origin: `the script "${name}"` }))
@@ -70,7 +75,8 @@ function parseRunnerArgs(
   runner: string,
   words: readonly string[],
 ): Pick<StartCommand, 'file' | 'args'>[] {
-  const withArgs = (path: string, args: readonly string[]) => project.variantsOf(path).map((file) => ({ file, args }));
+  const withArgs = (path: string, args: readonly string[]) =>
+    project.findVariants(path).map((file) => ({ file, args }));
   if (runner === 'nest') return withArgs('src/main', []);
   // An application from Fastify's generator is only a plugin, so the Fastify CLI is the program that listens.
   if (runner === 'fastify')

@@ -39,7 +39,10 @@ test('rejects a trace of another scenario, or with more members', async () => {
   );
   const threeMemberOptions = { ...raft.spec.options, replicas: (seed: number) => generalRaftReplicas(seed) };
   const template = generalRaft();
-  const scenario = new (template.constructor as new (spec: unknown) => AnyScenario)({ ...raft.spec, options: threeMemberOptions });
+  const scenario = new (template.constructor as new (spec: unknown) => AnyScenario)({
+    ...raft.spec,
+    options: threeMemberOptions,
+  });
   await expect(replayTrace(scenario, { ...trace, members: 9 }, false, ignore)).rejects.toThrow(
     'the trace has 9 members',
   );

@@ -28,12 +28,15 @@ export async function replayTrace(
     throw new PolderError('TraceDoesNotFit', `${message}; ${advice}`);
   }
   const exactReport = await replay(scenario, trace);
-  const report = exactReport.violation === null ? await replay(scenario, trace, { variations: VARIATIONS }) : exactReport;
+  const report =
+    exactReport.violation === null ? await replay(scenario, trace, { variations: VARIATIONS }) : exactReport;
   const varied = report.violation !== null && exactReport.violation === null;
   const effectiveTrace = varied ? (report.trace ?? trace) : trace;
-  const shrunk = shouldShrink && report.violation !== null ? await investigate(scenario, effectiveTrace, { onProgress }) : null;
+  const shrunk =
+    shouldShrink && report.violation !== null ? await investigate(scenario, effectiveTrace, { onProgress }) : null;
   const story =
-    shrunk?.story ?? (report.violation === null ? [] : (await tellRun(scenario, effectiveTrace.seed, effectiveTrace)).story);
+    shrunk?.story ??
+    (report.violation === null ? [] : (await tellRun(scenario, effectiveTrace.seed, effectiveTrace)).story);
   return { report, varied, story, divergence: await findDivergence(scenario, trace, exactReport), shrunk };
 }
 

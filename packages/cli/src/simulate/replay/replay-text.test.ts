@@ -1,10 +1,14 @@
 import type { RunReport, Trace } from '@polder/core/simulation';
 import { expect, test } from 'vitest';
-import { type ReplayResult, formatReplayJson, formatReplay } from './replay-text.ts';
+import { formatReplay, formatReplayJson, type ReplayResult } from './replay-text.ts';
 
 const violationFor = (rule: string) => ({ rule, sentence: `how ${rule} broke`, atUs: 5_000 });
 
-function createResult(recordedRule: string | null, currentRule: string | null, overrides: Partial<ReplayResult> = {}): ReplayResult {
+function createResult(
+  recordedRule: string | null,
+  currentRule: string | null,
+  overrides: Partial<ReplayResult> = {},
+): ReplayResult {
   const trace = {
     scenario: 'raft',
     seed: 6,
@@ -43,7 +47,9 @@ test('reports where the run diverges from the recorded one', () => {
     'differs from the recorded one after event 1,000 (at 4.000 s), by event 2,000 (at 5.000 s). A run without a violation',
   );
   const earlyDivergence = { afterEvent: 0, beforeEvent: 1_000, afterUs: 0, beforeUs: null };
-  expect(formatReplay(createResult('A', null, { divergence: earlyDivergence }))).toContain('from its beginning, before it ends');
+  expect(formatReplay(createResult('A', null, { divergence: earlyDivergence }))).toContain(
+    'from its beginning, before it ends',
+  );
 });
 
 test('lists the steps of the trace that did not occur in the run', () => {
@@ -55,7 +61,10 @@ test('lists the steps of the trace that did not occur in the run', () => {
   expect(text).toContain('rename it in the trace');
   expect(text).not.toContain('no longer violates');
   expect(JSON.parse(formatReplayJson(withUnplayedStep))).toMatchObject({ outcome: 'none', unplayed });
-  const withManyUnplayedSteps = { ...baseResult, report: { ...baseResult.report, unplayed: Array.from({ length: 9 }, (_, i) => `No ${i}.`) } };
+  const withManyUnplayedSteps = {
+    ...baseResult,
+    report: { ...baseResult.report, unplayed: Array.from({ length: 9 }, (_, i) => `No ${i}.`) },
+  };
   expect(formatReplay(withManyUnplayedSteps)).toContain('  No 4.\n  and 4 more\n');
 });
 

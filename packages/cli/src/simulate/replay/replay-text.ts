@@ -1,6 +1,6 @@
 /** Formats the result of a replay, as text and as JSON. */
 import type { Trace } from '@polder/core/simulation';
-import { formatSeconds, formatCount, pluralize } from '../duration.ts';
+import { formatCount, formatSeconds, pluralize } from '../duration.ts';
 import { drawRun, formatFrames } from '../picture.ts';
 import type { Divergence, ReplayOutcome } from '../threads/jobs.ts';
 
@@ -89,7 +89,8 @@ function formatMatch({ trace, report }: ReplayResult): string[] {
 }
 
 function formatDivergence({ afterEvent, beforeEvent, afterUs, beforeUs }: Divergence): string {
-  const from = afterEvent === 0 ? 'from its beginning' : `after event ${formatCount(afterEvent)} (${formatTime(afterUs)})`;
+  const from =
+    afterEvent === 0 ? 'from its beginning' : `after event ${formatCount(afterEvent)} (${formatTime(afterUs)})`;
   const to = beforeUs === null ? 'before it ends' : `by event ${formatCount(beforeEvent)} (${formatTime(beforeUs)})`;
   const caution = 'A run without a violation does not show that the bug is fixed.';
   return `The run differs from the recorded one ${from}, ${to}. ${caution}`;

@@ -5,10 +5,10 @@ import { readTextFile } from '../../files/text-file.ts';
 import type { Terminal } from '../../terminal.ts';
 import { formatShrinkProgress, writeTrace } from '../hunt/findings.ts';
 import { ProgressLine } from '../progress-line.ts';
-import { BUILT_INS, type ScenarioFlags, type ScenarioSource, sourceOf } from '../scenarios.ts';
+import { BUILT_INS, resolveScenarioSource, type ScenarioFlags, type ScenarioSource } from '../scenarios.ts';
 import type { ReplayOutcome } from '../threads/jobs.ts';
 import { Interrupted, withThreads } from '../threads/worker-thread.ts';
-import { type ReplayResult, formatReplayJson, formatReplay } from './replay-text.ts';
+import { formatReplay, formatReplayJson, type ReplayResult } from './replay-text.ts';
 
 export interface ReplayFlags extends Omit<ScenarioFlags, 'protocol'> {
   readonly shrink?: boolean;
@@ -85,7 +85,7 @@ function readTrace(path: string): Trace {
 
 /** Returns the scenario that the flags choose, or else the built-in one that the trace names. */
 function findScenarioSource({ scenario }: Trace, flags: ReplayFlags): ScenarioSource {
-  if (flags.scenario !== undefined || flags.export !== undefined) return sourceOf(flags);
+  if (flags.scenario !== undefined || flags.export !== undefined) return resolveScenarioSource(flags);
   const name = BUILT_INS.find((builtIn) => builtIn === scenario);
   if (name !== undefined) return { type: 'builtIn', name };
   throw new CommandError(

@@ -100,7 +100,8 @@ class Narrator {
     this.#elections = elections;
     const leaders = this.#simulation.status().filter((status) => status?.leads === true);
     const newestLeader = leaders.toSorted((a, b) => (b?.term ?? 0) - (a?.term ?? 0))[0];
-    if (newestLeader != null) this.events.push({ type: 'elected', atUs, member: newestLeader.id, term: newestLeader.term });
+    if (newestLeader != null)
+      this.events.push({ type: 'elected', atUs, member: newestLeader.id, term: newestLeader.term });
   }
 
   #detectStops(atUs: number): void {

@@ -1,6 +1,6 @@
 /** Formats the events of `polder sim` as text. */
 import { formatTable } from '../../terminal.ts';
-import { formatSeconds, formatCount, pluralize } from '../duration.ts';
+import { formatCount, formatSeconds, pluralize } from '../duration.ts';
 import { faultSymbol } from '../fault-spans.ts';
 import type { SimEvent, SimReport } from './events.ts';
 

@@ -23,7 +23,8 @@ export async function detectHang(worker: Worker, stepCounter: Int32Array, signal
     if (step === 0 || stepCounter[0] !== step) continue;
     const sample: ThreadSample | null = await sampleThread(worker, SAMPLE_TIMEOUT_MS);
     if (signal.aborted) return null;
-    const isUnchanged = sample !== null && sample.seed === lastSample?.seed && sample.step === lastSample.step && step === lastStep;
+    const isUnchanged =
+      sample !== null && sample.seed === lastSample?.seed && sample.step === lastSample.step && step === lastStep;
     if (isUnchanged) return describeHang(sample, waitMs);
     [lastSample, lastStep] = [sample, step];
     waitMs *= 2;

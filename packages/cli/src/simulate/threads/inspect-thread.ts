@@ -94,10 +94,10 @@ function attach(session: Session, threadId: number): Promise<string> {
 }
 
 async function describeStack(thread: ThreadDebugger, frames: readonly Frame[]): Promise<ThreadSample | null> {
-  const isInternal = ({ location }: Frame): boolean => INTERNAL_FILES.test(thread.fileOf(location.scriptId));
+  const isInternal = ({ location }: Frame): boolean => INTERNAL_FILES.test(thread.scriptUrl(location.scriptId));
   const userFrame = frames.find((frame) => !isInternal(frame));
   const innerFrames = userFrame === undefined ? frames : frames.slice(0, frames.indexOf(userFrame));
-  if (innerFrames.some(({ location }) => CHECKERS.test(thread.fileOf(location.scriptId)))) return null;
+  if (innerFrames.some(({ location }) => CHECKERS.test(thread.scriptUrl(location.scriptId)))) return null;
   const location = userFrame === undefined ? '' : await locate(thread, userFrame);
   for (const frame of userFrame === undefined ? [] : frames.filter(isInternal)) {
     const position = await thread.evaluate(frame, callExpression(readFramePosition, { source: 'this' }));
@@ -112,7 +112,7 @@ async function describeStack(thread: ThreadDebugger, frames: readonly Frame[]): 
 
 /** Returns a frame's `file:line`, source-mapped if possible. */
 async function locate(thread: ThreadDebugger, { location }: Frame): Promise<string> {
-  const file = thread.fileOf(location.scriptId);
+  const file = thread.scriptUrl(location.scriptId);
   const line = location.lineNumber + 1;
   const generated = literal(`${file}:${line}:${location.columnNumber + 1}`);
   const original = await thread.evaluate(null, callExpression(mapSourceLocation, DRIVEN_SIMULATION, generated));
@@ -162,7 +162,7 @@ class ThreadDebugger {
     });
   }
 
-  fileOf(scriptId: string): string {
+  scriptUrl(scriptId: string): string {
     return this.#files.get(scriptId) ?? '';
   }
 

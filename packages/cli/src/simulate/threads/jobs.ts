@@ -23,7 +23,7 @@ interface Jobs {
       /** How many members the first seed has. */
       readonly members: number;
       /** Whether the scenario's runs can be rewound, which `polder lab` requires. Runs of asynchronous code cannot. */
-      readonly isInLab: boolean;
+      readonly canRewind: boolean;
     };
   };
   /** Runs a range of seeds in order, up to the first violation. */

@@ -6,7 +6,7 @@ import { CommandError, ExitCode } from '../../exit-code.ts';
 import { replayTrace } from '../replay/play.ts';
 import { loadScenario } from '../scenarios.ts';
 import { narrate } from '../sim/narrator.ts';
-import type { DetectionResult, BugExplanation, Job, JobType, Result, Update } from './jobs.ts';
+import type { BugExplanation, DetectionResult, Job, JobType, Result, Update } from './jobs.ts';
 
 /** Throws a `CommandError` or a `PolderError` if the user can fix the problem. */
 export async function performJob(job: Job, emit: (update: Update<JobType>) => void): Promise<Result<JobType>> {
@@ -37,7 +37,7 @@ async function describeScenario({ source, hashOfSeed }: Job<'describe'>): Promis
   const hash = hashOfSeed === null ? '' : (await record(scenario, hashOfSeed)).hash;
   const { replicas } = scenario.spec.options;
   const { members, canBeSaved = true } = typeof replicas === 'function' ? replicas(1) : replicas;
-  return { empty: emptyReport(scenario.spec), hash, members, isInLab: canBeSaved };
+  return { empty: emptyReport(scenario.spec), hash, members, canRewind: canBeSaved };
 }
 
 async function runSeeds({ source, from, seeds: count }: Job<'seeds'>): Promise<Result<'seeds'>> {
@@ -53,7 +53,9 @@ async function runSeeds({ source, from, seeds: count }: Job<'seeds'>): Promise<R
     // The user can fix a `PolderError`. Any other error is a bug, so its stack helps.
     const isUserError = error instanceof Error && error.name === 'PolderError';
     const details = error instanceof Error ? ((isUserError ? null : error.stack) ?? error.message) : String(error);
-    throw new CommandError(ExitCode.unknown, `Seed ${from + completedCount} could not run: ${details}`, { cause: error });
+    throw new CommandError(ExitCode.unknown, `Seed ${from + completedCount} could not run: ${details}`, {
+      cause: error,
+    });
   }
 }
 
@@ -84,7 +86,10 @@ async function explainBug(
   return { type: 'search', ...finding };
 }
 
-function tryBug({ bug: id, from, seeds: count }: Job<'detect'>, emit: (update: Update<'detect'>) => void): DetectionResult {
+function tryBug(
+  { bug: id, from, seeds: count }: Job<'detect'>,
+  emit: (update: Update<'detect'>) => void,
+): DetectionResult {
   const bug = findBug(id);
   const startedMs = performance.now();
   const onSeed = (tried: number): boolean => {

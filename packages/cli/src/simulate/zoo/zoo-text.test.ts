@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { type Tally, type Trial, tallyTrials, formatZooJson, formatZooTable } from './zoo-text.ts';
+import { formatZooJson, formatZooTable, type Tally, type Trial, tallyTrials } from './zoo-text.ts';
 
 const createBug = (id: string, type: 'general' | 'directed' = 'general'): Tally['bug'] => ({
   id,
@@ -24,7 +24,9 @@ test('reports the median number of seeds, and the violation that was found with 
 });
 
 test('a trial that missed the bug counts as infinite, and an infinite median is null', () => {
-  expect(tallyTrials(createBug('a'), [successfulTrial(30), missedTrial, successfulTrial(7)], 3).seedsToDetection).toBe(30);
+  expect(tallyTrials(createBug('a'), [successfulTrial(30), missedTrial, successfulTrial(7)], 3).seedsToDetection).toBe(
+    30,
+  );
   expect(tallyTrials(createBug('a'), [missedTrial, missedTrial, successfulTrial(7)], 3).seedsToDetection).toBeNull();
 });
 
@@ -48,7 +50,10 @@ test('the table shows which bugs were caught, and the score', () => {
 
 test('the JSON has the result of each bug', () => {
   const { bugs } = JSON.parse(
-    formatZooJson([tallyTrials(createBug('a'), [successfulTrial(4)], 1), tallyTrials(createBug('b'), [missedTrial], 1)]),
+    formatZooJson([
+      tallyTrials(createBug('a'), [successfulTrial(4)], 1),
+      tallyTrials(createBug('b'), [missedTrial], 1),
+    ]),
   );
   expect(bugs[0]).toMatchObject({ id: 'a', rule: 'Election Safety', caught: true, seedsToDetection: 4, seconds: 0.4 });
   expect(bugs[0].violation).toBe('two leaders after 4');

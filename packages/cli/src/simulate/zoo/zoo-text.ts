@@ -6,7 +6,7 @@ import type { Bug } from '@polder/core/simulation';
 import { formatTable } from '../../terminal.ts';
 import { formatShrunkRun, formatViolationHeading } from '../hunt/hunt-text.ts';
 import { drawRun } from '../picture.ts';
-import type { DetectionResult, BugExplanation } from '../threads/jobs.ts';
+import type { BugExplanation, DetectionResult } from '../threads/jobs.ts';
 
 /**
  * The maximum number of events shown for a hand-written fault schedule. It is higher than for a shrunk run, because
@@ -35,7 +35,14 @@ export interface Tally {
 
 export function tallyTrials(bug: Tally['bug'], trials: readonly Trial[], starts: number): Tally {
   const caught = trials.filter((trial) => trial.caught);
-  const emptyTally = { bug, starts, tried: trials.length, caught: caught.length, seedsToDetection: null, violation: null };
+  const emptyTally = {
+    bug,
+    starts,
+    tried: trials.length,
+    caught: caught.length,
+    seedsToDetection: null,
+    violation: null,
+  };
   if (trials.length === 0) return { ...emptyTally, seconds: null, seed: null };
   const seedsToDetection = median(trials.map((trial) => (trial.caught ? trial.seeds : Number.POSITIVE_INFINITY)));
   const fastest = caught.toSorted((a, b) => a.seeds - b.seeds)[0];
@@ -93,7 +100,8 @@ export function formatZooTable(tallies: readonly Tally[]): string {
 /** Explains the run that caught a bug, in the format of `polder hunt`. */
 export function formatZooStory({ violation, seed }: Tally, explanation: BugExplanation): string {
   assert(violation !== null && seed !== null, 'only a caught bug has a story');
-  if (explanation.type === 'search') return formatShrunkRun(explanation, explanation.trace.violation ?? violation, seed);
+  if (explanation.type === 'search')
+    return formatShrunkRun(explanation, explanation.trace.violation ?? violation, seed);
   const { story } = explanation;
   const members = story.reduce((max, { member, event }) => Math.max(max, member, 'to' in event ? event.to : 0), 1);
   const run = { story, members, maxMoments: MAX_SCHEDULE_MOMENTS, violation, history: [], faultTimes: [] };

@@ -8,7 +8,15 @@ import { formatShrinkProgress } from '../hunt/findings.ts';
 import { ProgressLine } from '../progress-line.ts';
 import type { BugExplanation } from '../threads/jobs.ts';
 import { Interrupted, type WorkerThread, withThreads } from '../threads/worker-thread.ts';
-import { isCaught, type Tally, type Trial, tallyTrials, formatZooJson, formatZooStory, formatZooTable } from './zoo-text.ts';
+import {
+  formatZooJson,
+  formatZooStory,
+  formatZooTable,
+  isCaught,
+  type Tally,
+  type Trial,
+  tallyTrials,
+} from './zoo-text.ts';
 
 export interface ZooFlags {
   readonly bug?: string;
@@ -46,7 +54,8 @@ export async function zoo(flags: ZooFlags, terminal: Terminal, signal: AbortSign
   const singleTally = flags.bug === undefined ? undefined : tallies[0];
   const explanation = singleTally === undefined ? null : await explain(singleTally, flags.shrinkFor, terminal, signal);
   if (flags.json === true) terminal.data(formatZooJson(tallies, explanation));
-  else if (singleTally !== undefined && explanation !== null) terminal.data(`\n${formatZooStory(singleTally, explanation)}`);
+  else if (singleTally !== undefined && explanation !== null)
+    terminal.data(`\n${formatZooStory(singleTally, explanation)}`);
   return tallies.every(isCaught) ? ExitCode.ok : ExitCode.failure;
 }
 

@@ -14,7 +14,7 @@ import { createJob, type JobEntry, putEntry, putWaiting } from '../entries.ts';
 import { folderEnd } from '../keys.ts';
 import type { Lanes } from '../quarantine.ts';
 import type { ReadyIndex } from '../ready-index.ts';
-import { ownerRank, parseDueMs, extractSortKey, parseTimestamp } from '../sort-keys.ts';
+import { extractSortKey, ownerRank, parseDueMs, parseTimestamp } from '../sort-keys.ts';
 import { isUnchanged, MAX_BATCH_BYTES, pack, readAtomically, takeBatch, when } from '../transactions.ts';
 import { FirstLayout } from './first-layout.ts';
 import { type LegacyJob, parseLegacyJob } from './format.ts';
@@ -95,7 +95,7 @@ export class LegacyConverter {
   }
 
   /** Filters out the candidates that would overtake a legacy job. `lanes` is ordered by descending priority. */
-  beforeUnconverted(lanes: Lanes): Lanes {
+  filterBeforeUnconverted(lanes: Lanes): Lanes {
     if (this.#barriers.length === 0) return lanes;
     return lanes.map((lane, rank) =>
       lane.filter(({ entry }) => this.#barriers.every((barrier) => toOrderKey(rank, entry.sortKey) <= barrier)),
@@ -169,7 +169,7 @@ export class LegacyConverter {
     const { context, keys } = this.#scope;
     const { value, turn, attempt, crashes, error, ...fields } = job;
     if (job.key !== undefined && turn === undefined) {
-      const join = keys.legacy.join(sortKey, job.key, JSON.stringify(job));
+      const join = keys.legacy.joinGroup(sortKey, job.key, JSON.stringify(job));
       return { operation: when(conditions, [removal, ...join]), entry: null };
     }
     const { entry: created, payload } = createJob(

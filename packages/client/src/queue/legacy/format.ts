@@ -13,7 +13,7 @@
 import { type Operation, put } from '../../store/operations.ts';
 import type { Entry, Span } from '../../store/types.ts';
 import type { Payload } from '../entries.ts';
-import { parseDueMs, extractSortKey } from '../sort-keys.ts';
+import { extractSortKey, parseDueMs } from '../sort-keys.ts';
 
 export interface LegacyJob extends Payload {
   /** The name of the job's group slot. `turn` is the stored field name. */
@@ -72,10 +72,10 @@ export class LegacyKeys {
   add(sortKey: string, { key, priority }: Pick<LegacyJob, 'key' | 'priority'>, text: string | Uint8Array): Operation[] {
     // A delayed job joins its group when it is due.
     if (key === undefined || parseDueMs(sortKey) > 0) return [put(this.waiting({ priority }, sortKey), text)];
-    return this.join(sortKey, key, text);
+    return this.joinGroup(sortKey, key, text);
   }
 
-  join(sortKey: string, key: string, text: string | Uint8Array): Operation[] {
+  joinGroup(sortKey: string, key: string, text: string | Uint8Array): Operation[] {
     const group = encodeURIComponent(key);
     return [put(`${this.backlog}${group}/${sortKey}`, text), this.putWakeUp(group, sortKey)];
   }

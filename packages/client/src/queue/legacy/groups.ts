@@ -21,7 +21,9 @@ export function startLegacyAdmission(scope: WorkerScope): Alarm {
   const alarm = startDuty(scope, async () => {
     const isFromStart = from === wakeups;
     const { entries, more } = await read(scope, { from, to: folderEnd(wakeups) }, WAKE_UPS_PER_READ);
-    const pendingGroups = [...new Set(entries.map((entry) => entry.key.slice(wakeups.length, entry.key.lastIndexOf('/'))))];
+    const pendingGroups = [
+      ...new Set(entries.map((entry) => entry.key.slice(wakeups.length, entry.key.lastIndexOf('/')))),
+    ];
     const groups = pendingGroups.slice(0, GROUPS_IN_FLIGHT);
     // Round-robin: each read continues after the last group, so that busy groups cannot starve those later in the alphabet.
     from = more || pendingGroups.length > groups.length ? folderEnd(`${wakeups}${groups.at(-1)}/`) : wakeups;

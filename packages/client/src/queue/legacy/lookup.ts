@@ -7,7 +7,7 @@ import type { BasicStore, Entry } from '../../store/types.ts';
 import { markerKey, progressKey } from '../claims.ts';
 import type { QueueKeys } from '../keys.ts';
 import type { JobView, Removal, WaitingJob } from '../lookup.ts';
-import { formatTime, isNoLater, type SortKeyGenerator, extractSortKey } from '../sort-keys.ts';
+import { extractSortKey, formatTime, isNoLater, type SortKeyGenerator } from '../sort-keys.ts';
 import { isUnchanged } from '../transactions.ts';
 import { type FirstLayoutJob, firstLayoutPrefixes, parseFirstLayoutJob } from './first-layout.ts';
 import { type LegacyClaimList, type LegacyJob, parseLegacyJob } from './format.ts';
@@ -36,7 +36,9 @@ export class LegacyLookup {
     }
     // Fast path: most jobs are still under the key at which they were added.
     const dedupRead = await this.#store.get(`${ids}${encodeURIComponent(id)}`);
-    const directReads = await Promise.all(legacy.lanes.map((lane) => this.#store.get(`${lane}${dedupRead.entry?.text ?? id}`)));
+    const directReads = await Promise.all(
+      legacy.lanes.map((lane) => this.#store.get(`${lane}${dedupRead.entry?.text ?? id}`)),
+    );
     // Folders are scanned in the order in which jobs pass through them, so that a job that moves meanwhile is still
     // found.
     const folders = [legacy.due, legacy.backlog, legacy.next, legacy.high, legacy.low];

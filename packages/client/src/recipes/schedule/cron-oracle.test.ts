@@ -67,14 +67,16 @@ test('the due times of random patterns in random zones match a minute-by-minute 
     year: fc.integer({ min: 1990, max: 2035 }),
     which: fc.nat(364),
     patterns: fc.array(patterns, { minLength: 8, maxLength: 8 }),
-    askedMinutes: fc.array(fc.integer({ min: 1_440, max: 2 * 1_440 }), { minLength: 5, maxLength: 5 }),
+    queryMinutes: fc.array(fc.integer({ min: 1_440, max: 2 * 1_440 }), { minLength: 5, maxLength: 5 }),
   });
-  const property = fc.property(cases, ({ timeZone, year, which, patterns, askedMinutes }) => {
+  const property = fc.property(cases, ({ timeZone, year, which, patterns, queryMinutes }) => {
     const minutes = minutesAroundChange(timeZone, year, which);
     const [startMs, endMs] = [minutes[0]?.ms ?? 0, minutes.at(-1)?.ms ?? 0];
-    const jumps = minutes.filter(({ localMs }, index) => index > 0 && localMs - (minutes[index - 1]?.localMs ?? 0) !== MINUTE);
+    const jumps = minutes.filter(
+      ({ localMs }, index) => index > 0 && localMs - (minutes[index - 1]?.localMs ?? 0) !== MINUTE,
+    );
     const queryTimes = [
-      ...askedMinutes.map((minute) => startMs + minute * MINUTE),
+      ...queryMinutes.map((minute) => startMs + minute * MINUTE),
       ...jumps.flatMap(({ ms }) => [-61, -30, -1, 0, 1, 29, 59, 60].map((minute) => ms + minute * MINUTE)),
     ].filter((ms) => ms > startMs);
     for (const { text, matches } of patterns) {

@@ -21,7 +21,7 @@ export function cronTimetable(pattern: string, timeZone = 'UTC'): Timetable {
     definition: `${pattern.trim().split(/\s+/).join(' ')} ${timeZone}`,
     startsImmediately: false,
     nextInMs: (nowMs) => timeAfter(nowMs) - nowMs,
-    wait: async (lastMs, clock, signal) => {
+    waitUntilDue: async (lastMs, clock, signal) => {
       const dueMs = timeAfter(lastMs > clock.wallMs() + MAX_CLOCK_SKEW_MS ? clock.wallMs() : lastMs);
       // Keep sleeping until the due time has passed, because a run that started slightly early would be due again.
       while (!signal.aborted && clock.wallMs() < dueMs) {

@@ -71,7 +71,7 @@ export interface Timetable {
   /** Whether a new schedule runs immediately. */
   readonly startsImmediately: boolean;
   /** Given the start of the last run, waits until the next run is due, and resolves with its due time. */
-  wait(lastMs: number, clock: Clock, signal: AbortSignal): Promise<number>;
+  waitUntilDue(lastMs: number, clock: Clock, signal: AbortSignal): Promise<number>;
   /** Returns the time until the next run, assuming that a run starts now. */
   nextInMs(nowMs: number): number;
 }
@@ -86,7 +86,7 @@ async function createTimetable({ every, cron, timeZone }: Options): Promise<Time
   return {
     definition: String(everyMs),
     startsImmediately: true,
-    wait: async (lastMs, clock, signal) => {
+    waitUntilDue: async (lastMs, clock, signal) => {
       // Cap the last run's time at the present, because the previous leader's clock may have been ahead.
       const dueMs = Math.min(lastMs, clock.wallMs()) + everyMs;
       await clock.sleep(dueMs - clock.wallMs(), signal);
@@ -130,7 +130,9 @@ class ScheduleRunner {
         continue;
       }
       const isUnfinished = lastMs === null || !(lastMs > UNFINISHED);
-      const dueMs = isUnfinished ? (details?.dueMs ?? clock.wallMs()) : await this.#timetable.wait(lastMs, clock, signal);
+      const dueMs = isUnfinished
+        ? (details?.dueMs ?? clock.wallMs())
+        : await this.#timetable.waitUntilDue(lastMs, clock, signal);
       const startedMs = clock.wallMs();
       if (!(await this.#write(term, UNFINISHED, dueMs))) await this.#waitAfterLostTerm(signal);
       else if (!(await this.#run(term, dueMs))) return;
@@ -139,13 +141,18 @@ class ScheduleRunner {
     }
   }
 
-  async #read(signal: AbortSignal): Promise<{ readonly lastMs: number | null; readonly details: ScheduleDetails | null }> {
+  async #read(
+    signal: AbortSignal,
+  ): Promise<{ readonly lastMs: number | null; readonly details: ScheduleDetails | null }> {
     const reads = [get(this.key), get(this.#detailsKey)];
     const { read } = await retryUntilAnswered(this.#context, signal, (limits) =>
       this.#context.store.txn([], reads, [], limits),
     );
     const [lastRunEntry, details] = read.map(({ entries }) => entries[0]);
-    return { lastMs: lastRunEntry === undefined ? null : Number(lastRunEntry.text), details: details?.json<ScheduleDetails>() ?? null };
+    return {
+      lastMs: lastRunEntry === undefined ? null : Number(lastRunEntry.text),
+      details: details?.json<ScheduleDetails>() ?? null,
+    };
   }
 
   async backOff(signal: AbortSignal): Promise<void> {

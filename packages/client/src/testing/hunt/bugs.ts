@@ -81,7 +81,8 @@ export const RECIPE_BUGS: readonly ClientBug[] = [
     source: 'shubhamranjan/dotnet-etcd#321',
     injection: {
       basic: (store) => ({
-        lease: async (options) => overrideLease(await store.lease({ ...options, isRenewed: false }), { lost: NEVER_ABORTED }),
+        lease: async (options) =>
+          overrideLease(await store.lease({ ...options, isRenewed: false }), { lost: NEVER_ABORTED }),
       }),
     },
   },
@@ -129,9 +130,13 @@ async function lockWithUnsafeRelease(basic: BasicStore, store: Store, input: Par
   return overrideHeld(lock, { release });
 }
 
-type AcquireCondition = (ownKey: { readonly key: string; readonly token: number }, entries: readonly Entry[]) => boolean;
+type AcquireCondition = (
+  ownKey: { readonly key: string; readonly token: number },
+  entries: readonly Entry[],
+) => boolean;
 
-const hasNoPredecessor: AcquireCondition = ({ token }, entries) => entries.every(({ createRevision }) => createRevision >= token);
+const hasNoPredecessor: AcquireCondition = ({ token }, entries) =>
+  entries.every(({ createRevision }) => createRevision >= token);
 const isFirst: AcquireCondition = ({ key }, entries) => sortByCreation(entries)[0]?.key === key;
 
 /** Acquires a lock by joining its queue once, and never checks the lease while it waits. */

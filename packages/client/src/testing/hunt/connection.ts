@@ -32,7 +32,7 @@ type Response<Type extends KvResponse['type']> = Extract<KvResponse, { type: Typ
 
 export class VirtualConnection implements Pick<MemberConnection, 'call' | 'stream' | 'invalidateToken'> {
   /** Returns the error with which the server rejects a method, or null to execute it. */
-  rejectionOf: (method: string) => GrpcError | null = () => null;
+  getRejection: (method: string) => GrpcError | null = () => null;
   readonly #process: VirtualProcess;
   #breakController = new AbortController();
 
@@ -69,7 +69,7 @@ export class VirtualConnection implements Pick<MemberConnection, 'call' | 'strea
 
   async call(method: string, message: Uint8Array, limits: CallLimits, isRead: boolean): Promise<Uint8Array> {
     const name = method.slice(method.lastIndexOf('/') + 1);
-    const rejection = this.rejectionOf(name);
+    const rejection = this.getRejection(name);
     if (rejection !== null) throw rejection;
     const timeoutMs = isRead ? Math.min(UNRESPONSIVE_TIMEOUT_MS, limits.timeoutMs) : limits.timeoutMs;
     const callOptions = { timeoutMs, ...(limits.signal === undefined ? {} : { signal: limits.signal }) };

@@ -13,7 +13,11 @@ test.each(SEEDS)('the recipes keep their invariants under general faults: seed %
 });
 
 test('runs are deterministic: the same seed gives the same hash, and another seed a different one', async () => {
-  const [firstRun, sameSeedRun, otherSeedRun] = [await play(scenario, 7), await play(scenario, 7), await play(scenario, 8)];
+  const [firstRun, sameSeedRun, otherSeedRun] = [
+    await play(scenario, 7),
+    await play(scenario, 7),
+    await play(scenario, 8),
+  ];
   expect(sameSeedRun.hash).toBe(firstRun.hash);
   expect(otherSeedRun.hash).not.toBe(firstRun.hash);
 });

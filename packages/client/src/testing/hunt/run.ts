@@ -28,7 +28,10 @@ async function runWorkloads(world: World): Promise<void> {
   world.clock.after(FAULT_PHASE_MS, () => world.endFaults());
   world.clock.after(FAULT_PHASE_MS + COMPLETION_TIMEOUT_MS, () => {
     const names = [...running].join(', ');
-    world.violate('Liveness', `${COMPLETION_TIMEOUT_MS / 60_000} minutes after the last fault, these workloads still wait: ${names}`);
+    world.violate(
+      'Liveness',
+      `${COMPLETION_TIMEOUT_MS / 60_000} minutes after the last fault, these workloads still wait: ${names}`,
+    );
   });
   await Promise.all(
     [...running].map(async (name) => {

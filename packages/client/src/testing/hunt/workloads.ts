@@ -173,7 +173,8 @@ export const value: Workload = async (world) => {
   const count = await readNumber(world, 'config');
   applied.check(world, 'config', count);
   for (const [clientIndex, each] of values.entries()) {
-    if (each.value !== count) world.violate('Newest value', `process ${clientIndex} shows ${each.value} instead of ${count}`);
+    if (each.value !== count)
+      world.violate('Newest value', `process ${clientIndex} shows ${each.value} instead of ${count}`);
     await each.close();
   }
 };
@@ -247,8 +248,14 @@ export const watch: Workload = async (world) => {
     const [expected, found] = [history.filter(isKnown), seen.filter(isKnown)];
     const first = expected.findIndex((text, index) => text !== found[index]);
     if (first < 0 && expected.length === found.length) continue;
-    const [expectedChange, actualChange] = [expected[first] ?? 'nothing more', found[first] ?? found[expected.length] ?? 'nothing'];
-    world.violate('Each change once', `the watch of process ${clientIndex} saw ${actualChange} instead of ${expectedChange}`);
+    const [expectedChange, actualChange] = [
+      expected[first] ?? 'nothing more',
+      found[first] ?? found[expected.length] ?? 'nothing',
+    ];
+    world.violate(
+      'Each change once',
+      `the watch of process ${clientIndex} saw ${actualChange} instead of ${expectedChange}`,
+    );
   }
 };
 

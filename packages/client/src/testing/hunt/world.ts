@@ -65,7 +65,7 @@ export class World {
     }));
     for (const [index, process] of processes.entries()) {
       process.maxLatencyMs = LATENCY_MS;
-      process.faultOf = () => this.#chooseFault();
+      process.chooseFault = () => this.#chooseFault();
       void this.#injectClientFaults(process, connections[index] as VirtualConnection);
     }
     void this.#injectServerFaults(connections);

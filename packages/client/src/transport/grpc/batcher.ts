@@ -1,7 +1,7 @@
 /** Batches the requests of one event-loop iteration into one transaction. */
 
 import { type RequestOp, type ResponseOp, TxnRequest } from '../../generated/etcdserverpb/rpc.ts';
-import { afterPendingIo } from '../../grpc/client.ts';
+import { afterReading } from '../../grpc/client.ts';
 import { decodeTxnResponse } from '../../grpc/fast-decoders.ts';
 import type { KeyRange } from '../../store/keyspace.ts';
 import type { RequestOptions } from '../../store/types.ts';
@@ -70,7 +70,7 @@ export class Batcher {
       const outcome = (): Outcome => (call.isSent && isWrite(call) ? 'unknown' : 'notApplied');
       const onAbort = (): void => call.reject(abortError(signal, outcome()));
       const onTimeout = (): void => call.reject(this.#calls.timeoutError(timeoutMs, outcome()));
-      const timer = setTimeout(() => afterPendingIo(onTimeout), timeoutMs);
+      const timer = setTimeout(() => afterReading(onTimeout), timeoutMs);
       if (signal?.aborted === true) return onAbort();
       signal?.addEventListener('abort', onAbort, { once: true });
       if (this.#queue.length === 0) setImmediate(() => this.#sendAll());
@@ -171,7 +171,8 @@ class Batch {
 
   /** Whether a call of this batch writes in `range`. */
   #hasWriteIn(range: KeyRange): boolean {
-    if (this.#ranges.some((batchRange) => rangeContains(batchRange, range.key) || rangeContains(range, batchRange.key))) return true;
+    if (this.#ranges.some((batchRange) => rangeContains(batchRange, range.key) || rangeContains(range, batchRange.key)))
+      return true;
     if (range.rangeEnd.length === 0) return this.#keys.has(toLatin1(range.key));
     return [...this.#keys].some((key) => rangeContains(range, Buffer.from(key, 'latin1')));
   }

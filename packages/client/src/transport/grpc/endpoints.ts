@@ -43,7 +43,7 @@ export class Endpoints {
   }
 
   /** Replaces the discovered endpoints with `urls`, the client URLs in the cluster's current member list. */
-  learn(urls: readonly string[], clusterId: bigint): void {
+  setDiscovered(urls: readonly string[], clusterId: bigint): void {
     // Without the cluster's id, the client could not verify who responds at a discovered address.
     if (clusterId === 0n) return;
     const knownAddresses = new Set(this.#configured.map(({ address }) => address));
@@ -62,9 +62,11 @@ export class Endpoints {
    * Returns the endpoints in dial order. The given ones come first, because advertised addresses may be unreachable
    * from here. Within each group, the least recently failed comes first.
    */
-  inOrder(): Endpoint[] {
+  inDialOrder(): Endpoint[] {
     const lastFailureNumber = ({ address }: Endpoint): number => this.#failures.get(address) ?? 0;
-    return [this.#configured, this.#discovered].flatMap((group) => group.toSorted((a, b) => lastFailureNumber(a) - lastFailureNumber(b)));
+    return [this.#configured, this.#discovered].flatMap((group) =>
+      group.toSorted((a, b) => lastFailureNumber(a) - lastFailureNumber(b)),
+    );
   }
 
   onFailed({ address }: Endpoint): void {

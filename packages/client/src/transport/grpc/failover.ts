@@ -1,6 +1,6 @@
 /** Maintains a connection to one member that has a leader, and fails over to another when that one fails. */
 
-import { explainTlsFailure } from '../../grpc/reasons.ts';
+import { whyNotTrusted } from '../../grpc/reasons.ts';
 import { GrpcError } from '../../grpc/status.ts';
 import { Backoff } from '../../support/backoff.ts';
 import type { Clock } from '../../support/clock.ts';
@@ -75,7 +75,9 @@ export class Failover {
   get lastErrors(): Map<string, string> {
     const { endpoints } = this.#options;
     return new Map(
-      endpoints.inOrder().map(({ address }) => [address, this.#failures.get(address)?.message ?? 'no response yet']),
+      endpoints
+        .inDialOrder()
+        .map(({ address }) => [address, this.#failures.get(address)?.message ?? 'no response yet']),
     );
   }
 
@@ -119,7 +121,7 @@ export class Failover {
   /** Calls `query` for each member, on a dedicated connection. */
   async queryEachMember<T>(query: (connection: MemberConnection) => Promise<T>): Promise<Map<string, T | ClientError>> {
     const results = this.#options.endpoints
-      .inOrder()
+      .inDialOrder()
       .map(async (endpoint): Promise<readonly [string, T | ClientError]> => {
         try {
           const connection = await this.#open(endpoint);
@@ -191,7 +193,7 @@ export class Failover {
       await attempt.catch(() => undefined);
       dialing.delete(endpoint.address);
     };
-    const members = endpoints.inOrder();
+    const members = endpoints.inDialOrder();
     for (const endpoint of members) {
       await Promise.race([dial(endpoint), clock.sleep(DIAL_STAGGER_MS, found.signal, true)]);
       if (found.signal.aborted) break;
@@ -268,7 +270,7 @@ export class Failover {
   async #discoverMembers(connection: MemberConnection): Promise<void> {
     const { endpoints, clock, isStatic } = this.#options;
     while (this.#current === connection) {
-      if (isStatic !== true) endpoints.learn(connection.addresses, connection.clusterId);
+      if (isStatic !== true) endpoints.setDiscovered(connection.addresses, connection.clusterId);
       await clock.sleep(DISCOVERY_INTERVAL_MS, this.#closed.signal, true);
       await connection.refresh(DISCOVERY_TIMEOUT_MS).catch((error: Error) => this.failOver(connection, error.message));
     }
@@ -299,7 +301,7 @@ function connectError(error: unknown): ClientError {
   // Only the program's `tls` callback throws other errors.
   if (!(error instanceof GrpcError)) return new ClientError('NotTrusted', 'notApplied', String(error), details);
   const { code, text } = classifyFailure(error);
-  if (explainTlsFailure(error.cause) !== null || error.mayBeUntrusted)
+  if (whyNotTrusted(error.cause) !== null || error.mayBeUntrusted)
     return new ClientError('NotTrusted', 'notApplied', text, details);
   if (code === 'NoLeader' || code === 'Unauthenticated') return new ClientError(code, 'notApplied', text, details);
   return new ClientError('NoAnswer', 'notApplied', text, details);

@@ -13,7 +13,7 @@ describe.for([
   it.runIf(isInstalled)('is retried if the server drops the auth token while the client connects', async () => {
     const server = await start();
     onTestFinished(() => server.close());
-    await server.guard();
+    await server.enableAuth();
     const [endpoint] = new Endpoints([server.proxy.address], false, () => 0).all;
     if (endpoint === undefined) throw new Error('there is no endpoint');
     const connection = await MemberConnection.open({
@@ -22,7 +22,7 @@ describe.for([
       user: ANN,
       onUnhealthy: () => undefined,
     });
-    await server.forgetLogins();
+    await server.invalidateTokens();
     await expect(connection.refresh(60_000)).resolves.toBeUndefined();
     connection.close();
   });

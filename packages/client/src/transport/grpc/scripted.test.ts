@@ -113,7 +113,7 @@ it('discovers the addresses of new members while connected', async () => {
   const first = await ScriptedServer.start();
   const client = await openCalls([first.address], LONG_TIMEOUT, fastClock);
   first.addresses = [`http://${successor.address}`];
-  await expect.poll(() => first.listed).toBeGreaterThan(1);
+  await expect.poll(() => first.memberListResponses).toBeGreaterThan(1);
   await first.close();
   await client.get('a', LONG_TIMEOUT);
   await client.close();
@@ -144,7 +144,7 @@ it('replaces an idle connection that a router has silently dropped, before a wri
   const events: string[] = [];
   const onConnection = ({ type }: ConnectionEvent): void => void events.push(type);
   const idle = await openCalls([proxy.address], { ...LONG_TIMEOUT, onConnection }, fastClock);
-  proxy.swallow();
+  proxy.blackhole();
   await expect.poll(() => events.slice(0, 3)).toEqual(['up', 'down', 'up']);
   await idle.close();
   await proxy.close();

@@ -57,7 +57,11 @@ it('fails with NotTrusted if either side does not trust the other', async () => 
   const stranger = await TestAuthority.create(directory, 'stranger');
   const foreign = await stranger.issue('foreign');
   const trustedCertificates = toCertificates(await authority.issue('trusted'));
-  const untrustedConfigs = [{ ...trustedCertificates, ca: readPem(stranger.caFile) }, { ca: trustedCertificates.ca }, toCertificates(foreign)];
+  const untrustedConfigs = [
+    { ...trustedCertificates, ca: readPem(stranger.caFile) },
+    { ca: trustedCertificates.ca },
+    toCertificates(foreign),
+  ];
   for (const tls of untrustedConfigs) {
     expect(await failureOf(connect([address], { timeout: '3s', tls }))).toMatchObject({ code: 'NotTrusted' });
   }

@@ -22,10 +22,15 @@ function isValid(events: readonly LoggedEvent[]): boolean {
   const ownCount = (e: LoggedEvent): number => e.clock.get(e.process);
   const at = (process: string, count: number): LoggedEvent | undefined =>
     events.find((e) => e.process === process && ownCount(e) === count);
-  const isBeforeOrEqual = (a: LoggedEvent, b: LoggedEvent): boolean => ['before', 'equal'].includes(a.clock.compare(b.clock));
+  const isBeforeOrEqual = (a: LoggedEvent, b: LoggedEvent): boolean =>
+    ['before', 'equal'].includes(a.clock.compare(b.clock));
   return events.every((e) => {
     const siblings = events.filter((each) => each.process === e.process);
-    if (ownCount(e) < 1 || ownCount(e) > siblings.length || siblings.some((each) => each !== e && ownCount(each) === ownCount(e)))
+    if (
+      ownCount(e) < 1 ||
+      ownCount(e) > siblings.length ||
+      siblings.some((each) => each !== e && ownCount(each) === ownCount(e))
+    )
       return false;
     const previous = at(e.process, ownCount(e) - 1);
     if (previous !== undefined && !isBeforeOrEqual(previous, e)) return false;

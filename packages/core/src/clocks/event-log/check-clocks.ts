@@ -57,7 +57,8 @@ function eventsBySequence(table: EventTable): Uint32Array[] | null {
     const sequence = table.count(event, slot);
     if (sequence === 0 || sequence > events.length) return null;
     const existing = events[sequence - 1] as number;
-    if (seen[existing] === 1 && table.processOf[existing] === slot && table.count(existing, slot) === sequence) return null;
+    if (seen[existing] === 1 && table.processOf[existing] === slot && table.count(existing, slot) === sequence)
+      return null;
     events[sequence - 1] = event;
     seen[event] = 1;
   }

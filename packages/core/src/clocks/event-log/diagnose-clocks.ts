@@ -9,7 +9,7 @@ interface Finding {
   /** See `ClockProblem.absent`. */
   readonly absent: string | null;
   /** The events that this event was compared with. If any of them is itself wrong, it is blamed instead. */
-  readonly against: readonly EventId[];
+  readonly comparedWith: readonly EventId[];
   readonly expected: readonly number[];
 }
 
@@ -28,7 +28,9 @@ export function diagnose(table: EventTable): ClockProblem {
     });
   }
   const wrongEvents = [...findings.keys()].sort((a, b) => a - b);
-  const blamedEvent = wrongEvents.find((event) => findings.get(event)?.against.every((other) => !findings.has(other))) ?? wrongEvents[0];
+  const blamedEvent =
+    wrongEvents.find((event) => findings.get(event)?.comparedWith.every((other) => !findings.has(other))) ??
+    wrongEvents[0];
   assert(blamedEvent !== undefined, 'clocks that are not closed have an event to blame');
   const { reason, absent, expected } = defined(findings.get(blamedEvent), 'the blamed event has a finding');
   return {
@@ -68,7 +70,7 @@ function examine(
   const ownSlot = table.processOf[event] as number;
   const process = table.processes[ownSlot] as string;
   const previous = orders[ownSlot]?.[index - 1];
-  const against = previous === undefined ? [] : [previous];
+  const comparedWith = previous === undefined ? [] : [previous];
   const count = table.count(event, ownSlot);
   const expected = table.processes.map((_, slot) => (previous === undefined ? 0 : table.count(previous, slot)));
   expected[ownSlot] = index + 1;
@@ -85,10 +87,10 @@ function examine(
       reason ??= danglingReason(table, slot, knownCount, orders[slot]?.length ?? 0);
       // If the other process skipped or duplicated a count, blame that event rather than the events that refer past it.
       const firstMiscount = firstMiscounts[slot];
-      if (firstMiscount !== undefined) against.push(firstMiscount);
+      if (firstMiscount !== undefined) comparedWith.push(firstMiscount);
       continue;
     }
-    against.push(cause);
+    comparedWith.push(cause);
     if (table.count(cause, ownSlot) >= index + 1) {
       reason ??= `it counts event ${knownCount} of ${quote(table.processes[slot])}, which itself counts this event`;
       continue;
@@ -98,7 +100,7 @@ function examine(
     }
   }
   reason ??= undercountReason(table, event, expected, previous);
-  return reason === null ? null : { reason, absent, against, expected };
+  return reason === null ? null : { reason, absent, comparedWith, expected };
 }
 
 function miscountReason(process: string, count: number, previousCount: number | null): string {

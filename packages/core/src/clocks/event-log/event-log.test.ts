@@ -136,7 +136,9 @@ function chainLengthsFrom({ steps }: RandomRun, from: EventId): Map<EventId, num
   const distances = new Map([[from, 1]]);
   // Every edge leads to a later event of the run, so a single pass finds the minimum.
   for (let event = from + 1; event < steps.length; event++) {
-    const causeDistances = (steps[event] as EventId[]).map((cause) => distances.get(cause)).filter((each) => each !== undefined);
+    const causeDistances = (steps[event] as EventId[])
+      .map((cause) => distances.get(cause))
+      .filter((each) => each !== undefined);
     if (causeDistances.length > 0) distances.set(event, 1 + Math.min(...causeDistances));
   }
   return distances;

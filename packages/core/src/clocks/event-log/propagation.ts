@@ -21,7 +21,11 @@ export type ClockHeaders = Readonly<Record<string, string | readonly string[] | 
 export type Propagation = 'header' | 'baggage';
 
 /** Adds the clock to `headers`, preserving other baggage entries. Throws `ClockLimit` if the clock is too large. */
-export function injectClock(clock: VectorClock, headers: Record<string, unknown>, propagation: Propagation = 'header'): void {
+export function injectClock(
+  clock: VectorClock,
+  headers: Record<string, unknown>,
+  propagation: Propagation = 'header',
+): void {
   const usage = "injectClock(clock, headers), or injectClock(clock, headers, 'baggage')";
   checkArgument(CLOCK, clock, 'clock', usage);
   checkArgument(HEADERS, headers, 'headers', usage);
@@ -31,7 +35,9 @@ export function injectClock(clock: VectorClock, headers: Record<string, unknown>
     return;
   }
   const existingBaggage = joinHeader(headers[BAGGAGE_HEADER]) ?? '';
-  const others = existingBaggage.split(',').filter((member) => member.trim() !== '' && baggageKey(member) !== CLOCK_HEADER);
+  const others = existingBaggage
+    .split(',')
+    .filter((member) => member.trim() !== '' && baggageKey(member) !== CLOCK_HEADER);
   const baggage = [
     ...others.map((member) => member.trim()),
     `${CLOCK_HEADER}=${encodeBaggage(formatClockHeader(clock))}`,

@@ -50,7 +50,9 @@ export const randomRun: fc.Arbitrary<RandomRun> = fc.array(step, { minLength: 1,
     const causalPast =
       previous === undefined ? new Set<EventId>() : new Set([...(past[previous] as Set<EventId>), previous]);
     const unseenSources = sources.filter((source) => !causalPast.has(source));
-    const direct = unseenSources.filter((source) => !unseenSources.some((each) => (past[each] as Set<EventId>).has(source)));
+    const direct = unseenSources.filter(
+      (source) => !unseenSources.some((each) => (past[each] as Set<EventId>).has(source)),
+    );
     predecessors.push([...(previous === undefined ? [] : [previous]), ...new Set(direct)]);
     for (const source of sources) for (const each of [source, ...(past[source] as Set<EventId>)]) causalPast.add(each);
     past.push(causalPast);

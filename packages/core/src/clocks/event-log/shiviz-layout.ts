@@ -23,8 +23,8 @@ interface Mismatches {
   above: number;
   below: number;
   /** Like `above` and `below`, but tolerating events without text. */
-  aboveAtAll: number;
-  belowAtAll: number;
+  aboveLenient: number;
+  belowLenient: number;
 }
 
 /**
@@ -46,16 +46,16 @@ export function detectLayout(text: string): ShiVizPatterns | 'ambiguous' {
   return parser === null ? 'ambiguous' : { parser, delimiter: null };
 }
 
-function chooseParser({ clocks, above, below, aboveAtAll, belowAtAll }: Mismatches): string | null {
+function chooseParser({ clocks, above, below, aboveLenient, belowLenient }: Mismatches): string | null {
   if (clocks === 0) return DEFAULT_PARSER;
   const [isAbove, isBelow] =
-    above === 0 || below === 0 ? [above === 0, below === 0] : [aboveAtAll === 0, belowAtAll === 0];
+    above === 0 || below === 0 ? [above === 0, below === 0] : [aboveLenient === 0, belowLenient === 0];
   if (isAbove === isBelow) return null;
   return isAbove ? DEFAULT_PARSER : HOST_FIRST_PARSER;
 }
 
 function countMismatches(text: string, titlesAreDelimiters: boolean): Mismatches {
-  const mismatches: Mismatches = { clocks: 0, above: 0, below: 0, aboveAtAll: 0, belowAtAll: 0 };
+  const mismatches: Mismatches = { clocks: 0, above: 0, below: 0, aboveLenient: 0, belowLenient: 0 };
   let previousLine: LineKind = 'none';
   for (let start = 0; start <= text.length; ) {
     const newline = text.indexOf('\n', start);
@@ -63,19 +63,19 @@ function countMismatches(text: string, titlesAreDelimiters: boolean): Mismatches
     const line = classifyLine(text.slice(start, end), titlesAreDelimiters);
     if (previousLine === 'clock') {
       if (line !== 'text') mismatches.below++;
-      if (line === 'clock' || line === 'none') mismatches.belowAtAll++;
+      if (line === 'clock' || line === 'none') mismatches.belowLenient++;
     }
     if (line === 'clock') {
       mismatches.clocks++;
       if (previousLine !== 'text') mismatches.above++;
-      if (previousLine === 'none') mismatches.aboveAtAll++;
+      if (previousLine === 'none') mismatches.aboveLenient++;
     }
     previousLine = line;
     start = end + 1;
   }
   if (previousLine === 'clock') {
     mismatches.below++;
-    mismatches.belowAtAll++;
+    mismatches.belowLenient++;
   }
   return mismatches;
 }

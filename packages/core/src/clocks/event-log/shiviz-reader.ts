@@ -191,7 +191,8 @@ function decodeKey(text: string | null): string | null {
 
 function countNewlines(text: string, from: number, to: number): number {
   let count = 0;
-  for (let offset = text.indexOf('\n', from); offset >= 0 && offset < to; offset = text.indexOf('\n', offset + 1)) count++;
+  for (let offset = text.indexOf('\n', from); offset >= 0 && offset < to; offset = text.indexOf('\n', offset + 1))
+    count++;
   return count;
 }
 

@@ -10,7 +10,10 @@ const ESCAPES: readonly (readonly [string, string])[] = [
 const TO_ESCAPE = /[\\\n\r\u2028\u2029]/g;
 const ESCAPED = /\\(?:\\|n|r|=|u2028|u2029)/g;
 const escapeByCharacter = new Map(ESCAPES);
-const characterByEscape = new Map([...ESCAPES.map(([plain, escape]) => [escape, plain] as const), ['\\=', '='] as const]);
+const characterByEscape = new Map([
+  ...ESCAPES.map(([plain, escape]) => [escape, plain] as const),
+  ['\\=', '='] as const,
+]);
 
 export function escapeText(text: string): string {
   const escaped = text.replace(TO_ESCAPE, (found) => escapeByCharacter.get(found) ?? found);

@@ -69,7 +69,9 @@ describe('Polder’s output', () => {
         }));
         const read = readLogs(writeShiViz(written));
         expect(read.map((each) => each.label)).toEqual(written.map((each) => each.label.replace(/^=/, ' =')));
-        read.forEach(({ log }, i) => expect(toComparable(listEvents(log))).toEqual(toComparable(written[i]?.events ?? [])));
+        read.forEach(({ log }, i) =>
+          expect(toComparable(listEvents(log))).toEqual(toComparable(written[i]?.events ?? [])),
+        );
       }),
       { numRuns: 60 },
     );

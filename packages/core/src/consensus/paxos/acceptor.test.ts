@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { directoryOf, ELECTION_US, entry, effectsOfType, persistEffects, sendEffects } from '../bench.test-support.ts';
+import { directoryOf, ELECTION_US, effectsOfType, entry, persistEffects, sendEffects } from '../bench.test-support.ts';
 import { encodeConfiguration, initialConfiguration } from '../configuration.ts';
 import { PAXOS_RULES } from './index.ts';
 import { accepted, appliedCommands, PaxosBench } from './paxos-bench.test-support.ts';
@@ -19,14 +19,14 @@ describe('a promise', () => {
   it('binds the acceptor even if its last accepted ballot is lower (M5, PI2)', () => {
     const member = new PaxosBench();
     member.accept(1 + 1, 2, [entry(1, 2, 'a')]);
-    member.pass(ELECTION_US);
+    member.advanceClock(ELECTION_US);
     member.prepare(3, 9);
     // Ballot 5 is above the accepted ballot and below the promised one.
     expect(persistEffects(member.accept(2, 5, [entry(1, 5, 'b')]), 'accepted')).toEqual([]);
     expect(member.ballot).toBe(9);
     const mutant = new PaxosBench({ rules: { mayAccept: (ballot, _, last) => ballot >= last } });
     mutant.accept(2, 2, [entry(1, 2, 'a')]);
-    mutant.pass(ELECTION_US);
+    mutant.advanceClock(ELECTION_US);
     mutant.prepare(3, 9);
     expect(persistEffects(mutant.accept(2, 5, [entry(1, 5, 'b')]), 'accepted')).toHaveLength(1);
   });
@@ -36,7 +36,7 @@ describe('a promise', () => {
     member.accept(2, 2, [entry(1, 2, 'a'), entry(2, 2, 'b')], 2);
     member.accept(2, 2, [entry(4, 2, 'd')], 2);
     expect(member.commitIndex).toBe(2);
-    member.pass(ELECTION_US);
+    member.advanceClock(ELECTION_US);
     const promise = sendEffects(member.prepare(3, 6, 2), 'promise')[0]?.message;
     expect(promise).toMatchObject({ fromIndex: 2, nextIndex: 0 });
     expect(promise?.accepted).toEqual([accepted(2, 2, 'b'), accepted(4, 2, 'd')]);
@@ -47,7 +47,7 @@ describe('a promise', () => {
     member.accept(2, 2, [entry(1, 2, 'a'), entry(2, 2, 'b')], 2);
     member.persisted();
     member.step({ type: 'compacted', index: 2, term: 2, through: 1 });
-    member.pass(ELECTION_US);
+    member.advanceClock(ELECTION_US);
     expect(sendEffects(member.prepare(3, 6, 1), 'behind', 3)[0]?.message).toEqual({ type: 'behind', ballot: 6 });
     expect(member.ballot).toBe(2);
     expect(sendEffects(member.prepare(3, 6, 2), 'promise', 3)).toHaveLength(1);
@@ -57,14 +57,14 @@ describe('a promise', () => {
     const member = new PaxosBench();
     const large = 'x'.repeat(700 * 1024);
     for (const index of [1, 2, 3]) member.accept(2, 2, [entry(index, 2, large)]);
-    member.pass(ELECTION_US);
+    member.advanceClock(ELECTION_US);
     const first = sendEffects(member.prepare(3, 6), 'promise')[0]?.message;
     expect(first?.accepted.map((each) => each.entry.index)).toEqual([1]);
     expect(first?.nextIndex).toBe(2);
     expect(sendEffects(member.prepare(3, 6, 3), 'promise')[0]?.message).toMatchObject({ fromIndex: 3, nextIndex: 0 });
 
     const candidate = new PaxosBench();
-    candidate.pass(ELECTION_US);
+    candidate.advanceClock(ELECTION_US);
     candidate.promise(2, [accepted(1, 2, 'a')], 2);
     candidate.persisted();
     expect(candidate.role).toBe('candidate');
@@ -157,7 +157,7 @@ describe('a member', () => {
     const fresh = new PaxosBench({ recovered: { registered: false, directories: new Map() } });
     expect(sendEffects(fresh.prepare(2, 5), 'promise')).toEqual([]);
     expect(persistEffects(fresh.accept(2, 5, [entry(1, 5, 'a')]), 'accepted')).toEqual([]);
-    fresh.pass(ELECTION_US);
+    fresh.advanceClock(ELECTION_US);
     expect(fresh.role).toBe('follower');
   });
 
@@ -182,7 +182,7 @@ describe('membership', () => {
       new PaxosBench({ configuration }),
       new PaxosBench({ recovered: { term: 2, accepted: [initialEntry] } }),
     ]) {
-      restarted.pass(ELECTION_US);
+      restarted.advanceClock(ELECTION_US);
       restarted.promise(2);
       restarted.persisted();
       expect(restarted.role).toBe('candidate');

@@ -51,14 +51,14 @@ export class Candidacy extends Archived {
   }
 
   /** Starts waiting for a peer's promise. Returns false if the peer was added before. */
-  await(peer: number): boolean {
+  expectPromise(peer: number): boolean {
     if (this.#nextPageIndex.has(peer)) return false;
     this.#nextPageIndex.set(peer, this.fromIndex);
     return true;
   }
 
   /** The members whose promise is incomplete, each with the start of its next page. */
-  get awaited(): [peer: number, fromIndex: number][] {
+  get pendingPeers(): [peer: number, fromIndex: number][] {
     return [...this.#nextPageIndex].filter(([, fromIndex]) => fromIndex !== DONE);
   }
 

@@ -5,22 +5,22 @@ import { PaxosBench } from './paxos-bench.test-support.ts';
 describe('duelling candidates', () => {
   it('the candidate with the lower ballot backs off for an election timeout (M7, PI12)', () => {
     const candidate = new PaxosBench();
-    candidate.pass(ELECTION_US);
+    candidate.advanceClock(ELECTION_US);
     const effects = candidate.receive(2, { type: 'preempted', ballot: 2, leader: 0 });
     expect([candidate.role, sendEffects(effects, 'prepare').length]).toEqual(['follower', 0]);
-    candidate.pass(ELECTION_US - 1);
+    candidate.advanceClock(ELECTION_US - 1);
     expect(candidate.role).toBe('follower');
-    candidate.pass(1);
+    candidate.advanceClock(1);
     expect(candidate.sent('prepare').at(-1)?.ballot).toBe(4);
     const mutant = new PaxosBench({ rules: { backOffUs: () => 0 } });
-    mutant.pass(ELECTION_US);
+    mutant.advanceClock(ELECTION_US);
     mutant.receive(2, { type: 'preempted', ballot: 2, leader: 0 });
-    expect(sendEffects(mutant.pass(0), 'prepare')).toHaveLength(2);
+    expect(sendEffects(mutant.advanceClock(0), 'prepare')).toHaveLength(2);
   });
 
   it('the candidate with the higher ballot rejects the other even before promising its own ballot (M7, PI12)', () => {
     const candidate = new PaxosBench({ member: 2 });
-    candidate.pass(ELECTION_US);
+    candidate.advanceClock(ELECTION_US);
     expect(sendEffects(candidate.prepare(1, 1), 'preempted')[0]?.message).toEqual({
       type: 'preempted',
       ballot: 2,
@@ -50,22 +50,22 @@ describe('a member with a live leader', () => {
 
 describe('a leader that is pre-empted', () => {
   it('campaigns immediately with a higher ballot if nobody else leads, and otherwise backs off (M7, PI12)', () => {
-    const leader = new PaxosBench().leadChosen();
+    const leader = new PaxosBench().leadAndCommit();
     const effects = leader.receive(3, { type: 'preempted', ballot: 3, leader: 0 });
     expect(sendEffects(effects, 'prepare', 2)[0]?.message.ballot).toBe(4);
-    const older = new PaxosBench().leadChosen();
+    const older = new PaxosBench().leadAndCommit();
     expect(sendEffects(older.receive(3, { type: 'preempted', ballot: 3, leader: 3 }), 'prepare')).toEqual([]);
     expect(older.role).toBe('follower');
   });
 
   it('ignores messages about its own ballot or a lower one (M7, PI12)', () => {
-    const leader = new PaxosBench().leadChosen();
+    const leader = new PaxosBench().leadAndCommit();
     leader.receive(3, { type: 'preempted', ballot: leader.ballot, leader: 0 });
     expect(leader.role).toBe('leader');
   });
 
   it('leads until the member that it asked to take over prepares a higher ballot (R22)', () => {
-    const leader = new PaxosBench().leadChosen();
+    const leader = new PaxosBench().leadAndCommit();
     const effects = leader.step({ type: 'control', command: { type: 'transferLeadership', to: 2 } });
     expect(sendEffects(effects, 'takeOver', 2)).toHaveLength(1);
     leader.propose(1);
@@ -96,13 +96,13 @@ describe('a leadership transfer', () => {
 
   it('is abandoned after an election timeout, and the target follows the old leader again (R22)', () => {
     const target = startTransfer();
-    target.pass(ELECTION_US);
+    target.advanceClock(ELECTION_US);
     expect(target.role).toBe('follower');
     expect(sendEffects(target.accept(1, 1, [entry(2, 1)]), 'accepted')).toHaveLength(1);
   });
 
   it('is not undone if the old leader learns of the higher ballot before the prepare (R22, PI12)', () => {
-    const leader = new PaxosBench().leadChosen();
+    const leader = new PaxosBench().leadAndCommit();
     leader.step({ type: 'control', command: { type: 'transferLeadership', to: 2 } });
     expect(sendEffects(leader.receive(3, { type: 'preempted', ballot: 2, leader: 0 }), 'prepare')).toEqual([]);
     expect(sendEffects(leader.prepare(2, 2, 1, 1), 'promise')).toHaveLength(1);

@@ -3,7 +3,7 @@ import { type Archive, Archived, oneOf, orNull, part, varint, varintOr } from '.
 import { decodeConfiguration, isConfiguration, memberOf } from '../configuration.ts';
 import type { Configuration, Mark, Role } from '../replica.ts';
 import type { ReplicaContext } from '../replica-context.ts';
-import { randomElectionTimeoutUs, randomEarlyCampaignDelayUs } from '../timing.ts';
+import { randomEarlyCampaignDelayUs, randomElectionTimeoutUs } from '../timing.ts';
 import { ballotAbove, FIRST_FIXED_OWNER_BALLOT, ownerOf } from './ballots.ts';
 import { Candidacy } from './candidacy.ts';
 import { configurationsIn, type Membership, mayCampaign } from './membership.ts';
@@ -232,7 +232,7 @@ export class Election extends Archived {
   }
 
   /** Campaigns again with a fixed-owner ballot, which membership changes require (see ballots.ts). */
-  takeStableBallot(): void {
+  campaignWithStableBallot(): void {
     this.#highestSeenBallot = Math.max(this.#highestSeenBallot, FIRST_FIXED_OWNER_BALLOT);
     this.#campaign(0);
   }
@@ -243,8 +243,8 @@ export class Election extends Archived {
   }
 
   /** Retransmits phase 1a to the members whose promise is incomplete. */
-  askAgain(): void {
-    for (const [peer, fromIndex] of this.#candidacy?.awaited ?? []) this.#sendPrepare(peer, fromIndex);
+  retransmitPrepares(): void {
+    for (const [peer, fromIndex] of this.#candidacy?.pendingPeers ?? []) this.#sendPrepare(peer, fromIndex);
   }
 
   #sendPrepare(peer: number, fromIndex: number): void {
@@ -277,7 +277,7 @@ export class Election extends Archived {
     const { member } = this.#context;
     const voterSets = candidacy.votingSets(this.#membership.voters, this.#rules);
     for (const peer of voterSets.flat()) {
-      if (peer !== member && candidacy.await(peer)) this.#sendPrepare(peer, candidacy.fromIndex);
+      if (peer !== member && candidacy.expectPromise(peer)) this.#sendPrepare(peer, candidacy.fromIndex);
     }
     const hasQuorums = voterSets.every((voters) => {
       const promised = voters.filter((voter) => voter === member || candidacy.hasPromised(voter));

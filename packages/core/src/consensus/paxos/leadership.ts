@@ -55,7 +55,7 @@ export class Leadership extends Archived implements ReadLeader {
   #ownIndex: number;
   #pendingBytes = 0;
   /** Index of the first new entry of this ballot. All entries before it were proposed by earlier leaders. */
-  openedAt = 0;
+  firstOwnIndex = 0;
   /** The current heartbeat round. Replies from a majority confirm that this member led when the round began. */
   round = NO_REPLY + 1;
   quorumDeadlineUs = 0;
@@ -89,7 +89,8 @@ export class Leadership extends Archived implements ReadLeader {
     for (const peer of membership.others) {
       if (!this.#progress.has(peer)) this.#progress.set(peer, new Progress(peer, this.#context.commitIndex));
     }
-    for (const member of membership.ids) if (!this.#memberBits.has(member)) this.#memberBits.set(member, this.#findFreeBit());
+    for (const member of membership.ids)
+      if (!this.#memberBits.has(member)) this.#memberBits.set(member, this.#findFreeBit());
   }
 
   #forget(member: number): void {
@@ -134,11 +135,11 @@ export class Leadership extends Archived implements ReadLeader {
   }
 
   heartbeat(): void {
-    if (this.lease.isOn) this.startRound();
+    if (this.lease.isEnabled) this.startRound();
     const { nowUs, timing } = this.#context;
     for (const progress of this.#progress.values()) {
       this.#sender.resume(progress.peer);
-      if (progress.resend(nowUs, 2 * timing.heartbeatUs)) {
+      if (progress.rewindIfStalled(nowUs, 2 * timing.heartbeatUs)) {
         this.#discountAccepts(progress.peer, progress.throughIndex);
         this.startRound();
         progress.trustedRound = this.round;
@@ -152,7 +153,7 @@ export class Leadership extends Archived implements ReadLeader {
    */
   #sendAccept(progress: Progress): boolean {
     const { peer, nextIndex } = progress;
-    if (this.#sender.sendsTo(peer)) return false;
+    if (this.#sender.isSendingTo(peer)) return false;
     if (nextIndex < this.#options.slots.firstIndex) {
       this.#sender.start(peer);
       return false;
@@ -202,7 +203,7 @@ export class Leadership extends Archived implements ReadLeader {
     const { firstIndex, lastIndex, throughIndex } = message;
     for (let index = firstIndex; index <= lastIndex; index++) this.#count(from, index);
     for (let index = progress.throughIndex + 1; index <= throughIndex; index++) this.#count(from, index);
-    progress.onThrough(throughIndex, this.#context.nowUs);
+    progress.onAcceptedThrough(throughIndex, this.#context.nowUs);
     if (throughIndex + 1 >= this.#options.slots.firstIndex) this.#sender.onLogSuffices(from);
   }
 
@@ -261,14 +262,14 @@ export class Leadership extends Archived implements ReadLeader {
     const progress = this.#progress.get(from);
     if (progress === undefined) return undefined;
     progress.active = true;
-    progress.timer.onHeard(this.#context.nowUs, this.#context.timing.heartbeatUs);
-    this.#sender.onHeard(from, this.#options.slots.firstIndex);
+    progress.timer.onResponse(this.#context.nowUs, this.#context.timing.heartbeatUs);
+    this.#sender.onResponse(from, this.#options.slots.firstIndex);
     progress.round = Math.max(progress.round, round);
     return progress;
   }
 
   get mayServeReads(): boolean {
-    return this.#options.rules.mayServeReads(this.#context.commitIndex, this.openedAt);
+    return this.#options.rules.mayServeReads(this.#context.commitIndex, this.firstOwnIndex);
   }
 
   get hasLease(): boolean {
@@ -293,7 +294,7 @@ export class Leadership extends Archived implements ReadLeader {
   }
 
   /** Whether a majority of the voters has responded since the last call. */
-  hearsMajority(): boolean {
+  checkQuorumActive(): boolean {
     const { voters } = this.#options.membership;
     const activeVoters = voters.filter((voter) => this.#isSelf(voter) || this.#progress.get(voter)?.active === true);
     for (const progress of this.#progress.values()) progress.active = false;
@@ -318,7 +319,7 @@ export class Leadership extends Archived implements ReadLeader {
   /** Whether no configuration is pending, from this leader or an earlier one. */
   get #isSettled(): boolean {
     const { mayChangeMembership } = this.#options.rules;
-    return mayChangeMembership(this.#context.commitIndex, this.openedAt, this.#configurationIndex);
+    return mayChangeMembership(this.#context.commitIndex, this.firstOwnIndex, this.#configurationIndex);
   }
 
   /** Leaves the joint configuration when that is safe, even if an earlier leader began the change. */
@@ -327,7 +328,7 @@ export class Leadership extends Archived implements ReadLeader {
     if (!membership.configuration.joint || !this.#isSettled) return;
     const informedVoters = membership.voters.filter((voter) => this.#isSelf(voter) || this.#knowsConfiguration(voter));
     if (!rules.mayLeave(informedVoters.length >= this.#majority('lead'))) return;
-    this.#configurationIndex = this.#options.propose(membership.left());
+    this.#configurationIndex = this.#options.propose(membership.buildFinalConfiguration());
   }
 
   /** Whether the peer has durably recorded that the current configuration is chosen. */
@@ -345,7 +346,7 @@ export class Leadership extends Archived implements ReadLeader {
     this.startRound();
     this.#configurationRound = this.round;
     if (membership.configuration.joint) return;
-    if (this.#changeId !== 0) this.#context.put({ type: 'changed', id: this.#changeId, index: membership.index });
+    if (this.#changeId !== 0) this.#context.emit({ type: 'changed', id: this.#changeId, index: membership.index });
     this.#changeId = 0;
     // If this message is lost, the removed member asks its peers after its election timeout.
     for (const { id } of before.members) {
@@ -378,7 +379,7 @@ export class Leadership extends Archived implements ReadLeader {
     if (progress === undefined) return;
     if (!message.installed) return this.#sender.onReply(from, message.index, message.nextOffset);
     this.#sender.end(from);
-    progress.onThrough(message.index, this.#context.nowUs);
+    progress.onAcceptedThrough(message.index, this.#context.nowUs);
   }
 
   /**
@@ -389,7 +390,9 @@ export class Leadership extends Archived implements ReadLeader {
     const { rules, slots } = this.#options;
     const { index, maxBytes } = this.#sender.needs(through, (peer) => this.#progress.get(peer)?.throughIndex);
     const retainedIndex = rules.mayForget(through, index);
-    return retainedIndex === through ? through : Math.max(retainedIndex, Math.min(through, slots.indexBefore(maxBytes)));
+    return retainedIndex === through
+      ? through
+      : Math.max(retainedIndex, Math.min(through, slots.indexBefore(maxBytes)));
   }
 
   /** Called when this member stops leading. */
@@ -402,7 +405,7 @@ export class Leadership extends Archived implements ReadLeader {
   archive(field: Archive): void {
     this.#ownIndex = field(varint, this.#ownIndex);
     this.#pendingBytes = field(varint, this.#pendingBytes);
-    this.openedAt = field(varint, this.openedAt);
+    this.firstOwnIndex = field(varint, this.firstOwnIndex);
     this.round = field(varint, this.round);
     this.quorumDeadlineUs = field(varint, this.quorumDeadlineUs);
     this.#configurationIndex = field(varint, this.#configurationIndex);

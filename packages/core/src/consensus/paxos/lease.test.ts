@@ -1,19 +1,19 @@
 import { describe, expect, it } from 'vitest';
-import { ELECTION_US, entry, HEARTBEAT_US, effectsOfType, sendEffects } from '../bench.test-support.ts';
+import { ELECTION_US, effectsOfType, entry, HEARTBEAT_US, sendEffects } from '../bench.test-support.ts';
 import { PaxosBench } from './paxos-bench.test-support.ts';
 
 /** Returns the leader of a three-member cluster whose newest round member 2 has acknowledged. */
 function leaderWithLease(): PaxosBench {
-  const leader = new PaxosBench({ leaseReads: true }).leadChosen();
-  leader.pass(HEARTBEAT_US);
+  const leader = new PaxosBench({ leaseReads: true }).leadAndCommit();
+  leader.advanceClock(HEARTBEAT_US);
   leader.acceptedBy(2);
   return leader;
 }
 
 describe('lease reads', () => {
   it('are off by default, so each read needs a round', () => {
-    const leader = new PaxosBench().leadChosen();
-    leader.pass(HEARTBEAT_US);
+    const leader = new PaxosBench().leadAndCommit();
+    leader.advanceClock(HEARTBEAT_US);
     leader.acceptedBy(2);
     expect(effectsOfType(leader.read(1), 'readReady')).toEqual([]);
   });
@@ -26,8 +26,8 @@ describe('lease reads', () => {
   });
 
   it('a lease expires 0.9 election timeouts after its round was sent, however late the replies are (R10, PI17)', () => {
-    const leader = new PaxosBench({ leaseReads: true }).leadChosen();
-    leader.pass(HEARTBEAT_US);
+    const leader = new PaxosBench({ leaseReads: true }).leadAndCommit();
+    leader.advanceClock(HEARTBEAT_US);
     leader.nowUs += ELECTION_US * 0.9 - 1;
     leader.acceptedBy(2);
     expect(effectsOfType(leader.read(1), 'readReady')).toHaveLength(1);
@@ -39,7 +39,7 @@ describe('lease reads', () => {
     const leader = leaderWithLease();
     leader.step({ type: 'control', command: { type: 'transferLeadership', to: 2 } });
     expect(effectsOfType(leader.read(1), 'readReady')).toEqual([]);
-    leader.pass(HEARTBEAT_US);
+    leader.advanceClock(HEARTBEAT_US);
     leader.acceptedBy(2);
     leader.acceptedBy(2);
     expect(effectsOfType(leader.read(2), 'readReady')).toEqual([]);
@@ -50,7 +50,7 @@ describe('a member that granted a lease', () => {
   const grantsPromise = (member: PaxosBench, ballot: number, handover = 0) =>
     sendEffects(member.prepare(3, ballot, 1, handover), 'promise').length > 0;
 
-  it('promises nothing to others for an election time-out, also after a restart (R25, PI17)', () => {
+  it('promises nothing to others for an election timeout, also after a restart (R25, PI17)', () => {
     const restarted = new PaxosBench({ leaseReads: true, recovered: { term: 2 } });
     restarted.nowUs = ELECTION_US - 1;
     expect(grantsPromise(restarted, 6)).toBe(false);
@@ -63,7 +63,7 @@ describe('a member that granted a lease', () => {
     member.accept(2, 2, [entry(1, 2)]);
     member.step({ type: 'unreachable', peer: 2 });
     expect(grantsPromise(member, 6)).toBe(false);
-    expect(sendEffects(member.pass(ELECTION_US - 1), 'prepare')).toEqual([]);
+    expect(sendEffects(member.advanceClock(ELECTION_US - 1), 'prepare')).toEqual([]);
   });
 
   it('promises to a transfer target only if the current leader requested the transfer (R25, PI17)', () => {

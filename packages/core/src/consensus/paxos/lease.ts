@@ -15,7 +15,7 @@ const ROUND = record<Round>({ round: varint, sentUs: varint });
  * that time, so the leader serves reads locally.
  */
 export class Lease extends Archived {
-  readonly isOn: boolean;
+  readonly isEnabled: boolean;
   readonly #context: ReplicaContext<never>;
   readonly #rules: PaxosRules;
   /** Rounds that no majority has acknowledged yet. */
@@ -25,7 +25,7 @@ export class Lease extends Archived {
 
   constructor(context: ReplicaContext<never>, isOn: boolean, rules: PaxosRules) {
     super();
-    this.isOn = isOn;
+    this.isEnabled = isOn;
     this.#context = context;
     this.#rules = rules;
   }
@@ -35,7 +35,7 @@ export class Lease extends Archived {
   }
 
   onRound(round: number): void {
-    if (this.isOn) this.#rounds.push({ round, sentUs: this.#context.nowUs });
+    if (this.isEnabled) this.#rounds.push({ round, sentUs: this.#context.nowUs });
   }
 
   /** Extends the lease, with a margin of a tenth of the timeout for clock drift. */

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { directoryOf, ELECTION_US, entry, HEARTBEAT_US, effectsOfType, sendEffects } from '../bench.test-support.ts';
+import { directoryOf, ELECTION_US, effectsOfType, entry, HEARTBEAT_US, sendEffects } from '../bench.test-support.ts';
 import {
   applyChanges,
   encodeConfiguration,
@@ -28,7 +28,7 @@ function stableLeader(options: PaxosBenchOptions = {}): PaxosBench {
     configuration: encodeConfiguration(LEARNER_4),
     ...options,
   });
-  leader.leadChosen();
+  leader.leadAndCommit();
   leader.acceptedBy(4);
   return leader;
 }
@@ -46,7 +46,7 @@ const configurationAt = (index: number, ballot: number, configuration: Configura
 
 describe('a membership change', () => {
   it('requires a fixed-owner ballot, so the leader campaigns for one first (PI1, PI18)', () => {
-    const leader = new PaxosBench().leadChosen();
+    const leader = new PaxosBench().leadAndCommit();
     const effects = leader.step({ type: 'change', id: 50, changes: [ADD_4] });
     expect(effectsOfType(effects, 'rejected')).toEqual([{ type: 'rejected', id: 50, reason: 'ChangeUnderWay' }]);
     expect(sendEffects(effects, 'prepare', 2)[0]?.message.ballot).toBe(FIRST_FIXED_OWNER_BALLOT + 1);
@@ -102,7 +102,7 @@ describe('a membership change', () => {
       recovered: { term: FIRST_FIXED_OWNER_BALLOT },
       configuration: encodeConfiguration(LEARNER_4),
     });
-    expect(getRejectionReason(change(lagging.leadChosen(), [{ type: 'promote', id: 4 }]))).toBe('LearnerBehind');
+    expect(getRejectionReason(change(lagging.leadAndCommit(), [{ type: 'promote', id: 4 }]))).toBe('LearnerBehind');
   });
 
   it('is rejected if the promoted learner lacks a few large entries (PI18)', () => {
@@ -145,12 +145,15 @@ describe('the initial members', () => {
 
 describe('a candidate that has accepted a change', () => {
   const joint = applyChanges(LEARNER_4, REPLACE_VOTERS);
-  const recovered = { term: FIRST_FIXED_OWNER_BALLOT + 2, accepted: [configurationAt(1, FIRST_FIXED_OWNER_BALLOT + 2, joint)] };
+  const recovered = {
+    term: FIRST_FIXED_OWNER_BALLOT + 2,
+    accepted: [configurationAt(1, FIRST_FIXED_OWNER_BALLOT + 2, joint)],
+  };
   const configuration = encodeConfiguration(LEARNER_4);
 
   it('needs the promises of the old voters and of the new ones (R14, PI19)', () => {
     const candidate = new PaxosBench({ recovered, configuration });
-    candidate.pass(ELECTION_US);
+    candidate.advanceClock(ELECTION_US);
     candidate.promise(2);
     candidate.persisted();
     expect(candidate.role).toBe('candidate');
@@ -161,7 +164,7 @@ describe('a candidate that has accepted a change', () => {
 
   it('also prepares the new voters if a promise reports the change (R14, PI19)', () => {
     const candidate = new PaxosBench({ recovered: { term: FIRST_FIXED_OWNER_BALLOT }, configuration });
-    candidate.pass(ELECTION_US);
+    candidate.advanceClock(ELECTION_US);
     expect(candidate.sent('prepare', 4)).toEqual([]);
     candidate.promise(2, recovered.accepted);
     expect(candidate.sent('prepare', 4)).toHaveLength(1);
@@ -207,7 +210,7 @@ describe('members during additions and removals', () => {
   it('a learner does not campaign, but asks whether it was removed (R12, PI21)', () => {
     const demoted = applyChanges(initialConfiguration([1, 2, 3]), [{ type: 'demote', id: 1 }]);
     const learner = new PaxosBench({ configuration: encodeConfiguration(leaveJoint(demoted)) });
-    const effects = learner.pass(ELECTION_US);
+    const effects = learner.advanceClock(ELECTION_US);
     expect(sendEffects(effects, 'prepare')).toEqual([]);
     expect(sendEffects(effects, 'register').map(({ to }) => to)).toContain(2);
   });
@@ -218,7 +221,7 @@ describe('members during additions and removals', () => {
     const member = new PaxosBench({ recovered: { term: FIRST_FIXED_OWNER_BALLOT + 2, accepted } });
     expect(member.status().configuration.members.map(({ id }) => id)).toEqual([1, 2, 3]);
     member.accept(2, FIRST_FIXED_OWNER_BALLOT + 2, [entry(2, FIRST_FIXED_OWNER_BALLOT + 2)], 1);
-    member.pass(HEARTBEAT_US);
+    member.advanceClock(HEARTBEAT_US);
     expect(member.status().configuration.joint).toBe(true);
   });
 });

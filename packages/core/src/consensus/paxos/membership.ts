@@ -54,7 +54,7 @@ export class Membership extends Archived {
   }
 
   /** Whether this member is joining a running cluster rather than bootstrapping one. */
-  get joins(): boolean {
+  get isJoining(): boolean {
     return this.#isJoining;
   }
 
@@ -135,7 +135,7 @@ export class Membership extends Archived {
 
   /** Stops this member, because its ID is permanently bound to another directory (zoo rule R26). */
   stopAsReplaced(): void {
-    this.#context.put(stopAsReplacedEffect(this.#context.member, this.#directory));
+    this.#context.emit(stopAsReplacedEffect(this.#context.member, this.#directory));
   }
 
   // ── message admission (zoo rules R12, R26) ───────────────────────────────────────────────────────────────────
@@ -144,7 +144,7 @@ export class Membership extends Archived {
    * Classifies a sender. A removed member may not know of its removal yet, and at most one directory may use a member
    * ID. `reported` are configurations that may be chosen.
    */
-  judge(from: number, directory: number, reported: readonly Configuration[]): SenderStatus {
+  classifySender(from: number, directory: number, reported: readonly Configuration[]): SenderStatus {
     if (this.#hasRemoved(from)) return 'removed';
     for (const configuration of [this.#configuration, ...reported]) {
       const boundDirectory = memberOf(configuration, from)?.directory ?? 0;
@@ -171,7 +171,7 @@ export class Membership extends Archived {
   // ── changes, at the leader ────────────────────────────────────────────────────────────────────────────────────
 
   /** Whether all member IDs are at most `MEMBER_MAX`. With higher IDs, two members could own the same ballot. */
-  get hasStableBallots(): boolean {
+  get hasFixedOwnerBallots(): boolean {
     return this.ids.every((id) => id <= MEMBER_MAX);
   }
 
@@ -187,7 +187,7 @@ export class Membership extends Archived {
   }
 
   /** Returns the configuration that follows the joint one, without the departing members. */
-  left(): Configuration {
+  buildFinalConfiguration(): Configuration {
     return leaveJoint(this.#configuration);
   }
 

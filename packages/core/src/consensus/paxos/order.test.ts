@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { entry, effectsOfType } from '../bench.test-support.ts';
+import { effectsOfType, entry } from '../bench.test-support.ts';
 import { accepted, PaxosBench } from './paxos-bench.test-support.ts';
 
 /** Ballot 5 begins at index 1. Index 2 holds an entry from ballot 1, which only one member had accepted. */
 const LATE = [accepted(1, 5, '', 5), accepted(2, 6, 'late', 1), accepted(3, 6, 'later', 5)];
 
-describe("a late entry (from an older leader, but after an entry of a newer leader)", () => {
+describe('a late entry (from an older leader, but after an entry of a newer leader)', () => {
   it('is applied as a no-op, so that applied terms never decrease (PI10)', () => {
     const recovered = { term: 6, accepted: LATE, chosenIndex: 3 };
     const appliedEntries = effectsOfType(new PaxosBench({ recovered }).effects, 'apply').map((effect) => effect.entry);
@@ -32,7 +32,7 @@ describe("a late entry (from an older leader, but after an entry of a newer lead
     const late = { index: 2, term: 2, origin: forwarded?.origin ?? null, command: new Uint8Array(1) };
     member.accept(3, 6, [entry(1, 3), late], 2);
     expect(member.commitIndex).toBe(2);
-    member.pass(1_100_000);
+    member.advanceClock(1_100_000);
     member.accept(2, 8, []);
     expect(member.sent('forward', 2)).toHaveLength(2);
   });

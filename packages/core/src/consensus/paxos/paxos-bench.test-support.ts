@@ -1,4 +1,4 @@
-import { Bench, type BenchOptions, directoryOf, ELECTION_US, entry, effectsOfType } from '../bench.test-support.ts';
+import { Bench, type BenchOptions, directoryOf, ELECTION_US, effectsOfType, entry } from '../bench.test-support.ts';
 import type { Accepted, Effect, Entry, Recovered } from '../replica.ts';
 import { PAXOS_RULES, Paxos, type PaxosMessage, type PaxosRules } from './index.ts';
 
@@ -53,7 +53,7 @@ export class PaxosBench extends Bench<PaxosMessage> {
 
   /** Becomes leader, with a majority's promises that report the given proposals. */
   lead(reported: readonly Accepted[] = []): this {
-    this.pass(ELECTION_US);
+    this.advanceClock(ELECTION_US);
     for (const peer of this.others.slice(0, this.members.length >> 1)) this.promise(peer, reported);
     this.persisted();
     this.expectLeader();
@@ -61,7 +61,7 @@ export class PaxosBench extends Bench<PaxosMessage> {
   }
 
   /** Becomes leader, and gets the whole log chosen. */
-  leadChosen(): this {
+  leadAndCommit(): this {
     this.lead().persisted();
     for (const peer of this.others) this.acceptedBy(peer);
     return this;

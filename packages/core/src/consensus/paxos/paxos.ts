@@ -100,18 +100,19 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
       directory,
       peers: () => this.#membership.initialPeers,
       reaches,
-      onRefused: () => this.#onRefused(),
+      onRejected: () => this.#onRefused(),
       onRegistered: () => this.#election.onRegistered(),
     });
     this.#admission = new Admission<ElectorateMessage>({
       context,
       clusterIdentity: this.#clusterIdentity,
       registration: this.#registration,
-      judge: (from, directory) => this.#membership.judge(from, directory, this.#election.reportedConfigurations),
+      classifySender: (from, directory) =>
+        this.#membership.classifySender(from, directory, this.#election.reportedConfigurations),
       leader: () => this.#election.leader,
       leaderTypes: ['accept', 'snapshotChunk'],
       voterTypes: ['accept', 'prepare', 'snapshotChunk'],
-      handOver: 'takeOver',
+      transferType: 'takeOver',
     });
     this.#election = new Election(context, options, this.#slots, this.#membership, {
       isReady: () => this.#registration.registered && !this.#snapshots.isInstalling && this.#eligibility.mayCampaign,
@@ -124,7 +125,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
       context,
       election: this.#election,
       mayInstall: (index) => index > context.commitIndex,
-      messageOf: (reply) => ({ type: 'snapshotReply', ballot: this.#election.promised, ...reply }),
+      buildReply: (reply) => ({ type: 'snapshotReply', ballot: this.#election.promised, ...reply }),
     });
   }
 
@@ -139,7 +140,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
       case 'start':
         return this.#onStart(event);
       case 'needsSnapshot':
-        return this.#snapshots.need(event.minIndex);
+        return this.#snapshots.requireSnapshot(event.minIndex);
       case 'stateRestored':
         return this.#onStateRestored(event);
       case 'receive':
@@ -192,7 +193,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
     if (this.#leadership !== null) {
       return Math.min(requestDeadlineUs, this.#heartbeatDeadlineUs, this.#leadership.quorumDeadlineUs);
     }
-    const needsRetransmit = this.#election.role === 'candidate' || this.#registration.isAsking;
+    const needsRetransmit = this.#election.role === 'candidate' || this.#registration.isInProgress;
     return Math.min(
       requestDeadlineUs,
       this.#election.deadlineUs,
@@ -232,7 +233,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
     this.#clusterIdentity.recover(recovered.directories);
     this.#election.recover(recovered.term);
     this.#heartbeatDeadlineUs = this.#context.nowUs;
-    this.#learn(this.#slots.through(snapshotIndex, chosenIndex));
+    this.#learn(this.#slots.lastContiguousIndex(snapshotIndex, chosenIndex));
   }
 
   get #bootstrapState(): BootstrapState {
@@ -256,7 +257,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
    * promises, so it promises nothing until it has learned the membership from the log (zoo rule R26).
    */
   get #isBlank(): boolean {
-    return this.#membership.joins && this.#slots.lastIndex === 0;
+    return this.#membership.isJoining && this.#slots.lastIndex === 0;
   }
 
   #onMessage(from: number, message: ElectorateMessage, cluster: number | undefined): void {
@@ -313,7 +314,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
   #onHeartbeat(): void {
     this.#scheduleHeartbeat();
     this.#registration.announce();
-    this.#election.askAgain();
+    this.#election.retransmitPrepares();
     const leadership = this.#leadership;
     if (leadership === null) return;
     leadership.heartbeat();
@@ -327,7 +328,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
    */
   #checkQuorum(leadership: Leadership): void {
     leadership.quorumDeadlineUs = this.#context.nowUs + this.#context.timing.electionTimeoutUs;
-    if (!leadership.hearsMajority() && this.#rules.checksQuorum()) this.#election.stepDown();
+    if (!leadership.checkQuorumActive() && this.#rules.checksQuorum()) this.#election.stepDown();
   }
 
   // ── leading (PMS §3) ──────────────────────────────────────────────────────────────────────────────────────
@@ -346,7 +347,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
       // A no-op that fills a gap has term 0, so that `#noOpIfLate` does not discard the entries after it.
       this.#proposeAt(candidacy.reportedAt(index)?.entry ?? { term: 0, index, origin: null, command: EMPTY_BYTES });
     }
-    this.#leadership.openedAt = last + 1;
+    this.#leadership.firstOwnIndex = last + 1;
     // The first entry of a cluster names its members.
     const command =
       isFirst && ballot < FIRST_FIXED_OWNER_BALLOT ? encodeConfiguration(this.#membership.configuration) : EMPTY_BYTES;
@@ -360,7 +361,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
 
   #onLeaderChanged(): void {
     this.#proposals.retransmitAll();
-    this.#reads.askAgain();
+    this.#reads.retransmitAll();
   }
 
   #newLeadership(ballot: number): Leadership {
@@ -406,16 +407,16 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
     const leadership = this.#leadership;
     const { leader } = this.#election;
     this.#proposals.send(leader, leadership === null ? null : (proposal) => this.#propose(proposal));
-    this.#snapshots.askIfDue();
+    this.#snapshots.requestIfDue();
     if (leadership === null) return this.#reads.ask(leader);
     for (let chosen = leadership.chosenIndex(); chosen > this.#context.commitIndex; chosen = leadership.chosenIndex()) {
-      this.#clusterIdentity.onLed();
+      this.#clusterIdentity.onCommittedAsLeader();
       this.#learn(chosen);
     }
     // A newly chosen configuration may have removed the leader's vote, in which case it has stepped down.
     if (this.#leadership === null) return;
     leadership.completeChange();
-    if (leadership.lease.isOn) leadership.lease.renew(leadership.confirmedRound);
+    if (leadership.lease.isEnabled) leadership.lease.renew(leadership.confirmedRound);
     this.#reads.confirm(leadership);
     leadership.replicate();
   }
@@ -426,10 +427,10 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
    */
   #changeMembership(id: number, changes: readonly MembershipChange[]): void {
     if (this.#leadership === null) return this.#context.reject(id, 'NotLeader');
-    if (!this.#membership.hasStableBallots) return this.#context.reject(id, 'InvalidChange');
+    if (!this.#membership.hasFixedOwnerBallots) return this.#context.reject(id, 'InvalidChange');
     if (this.#election.promised >= FIRST_FIXED_OWNER_BALLOT) return this.#leadership.changeMembership(id, changes);
     this.#context.reject(id, 'ChangeUnderWay');
-    this.#election.takeStableBallot();
+    this.#election.campaignWithStableBallot();
   }
 
   // ── accepting (PMS §2.2, phase 2b) ────────────────────────────────────────────────────────────────────────
@@ -490,7 +491,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
     if (this.#snapshots.isInstalling) return;
     for (let index = this.#context.commitIndex + 1; index <= chosenIndex; index++) {
       const entry = this.#noOpIfLate(this.#slots.entryAt(index));
-      this.#context.put({ type: 'apply', entry, after: this.#slots.markAt(index) });
+      this.#context.emit({ type: 'apply', entry, after: this.#slots.markAt(index) });
       this.#proposals.onCommitted(entry);
       this.#context.commitIndex = index;
       if (isConfiguration(entry)) this.#onConfiguration(entry);
@@ -516,7 +517,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
       this.#handOver(this.#leadership.successors()[0] ?? 0);
       this.#election.stepDown();
     }
-    if (this.#membership.isRemoved) this.#context.put(stopAsRemovedEffect(member));
+    if (this.#membership.isRemoved) this.#context.emit(stopAsRemovedEffect(member));
   }
 
   /** Every member applies an older leader's entry as a no-op if it follows an entry of a newer leader (SPEC.md, "Order"). */
@@ -572,7 +573,8 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
     this.#heartbeatDeadlineUs = field(varint, this.#heartbeatDeadlineUs);
     this.#announcedIndex = field(varint, this.#announcedIndex);
     const sharedParts = [this.#proposals, this.#reads, this.#registration, this.#snapshots, this.#clusterIdentity];
-    for (const each of [this.#context, this.#membership, this.#election, this.#slots, ...sharedParts]) each.archive(field);
+    for (const each of [this.#context, this.#membership, this.#election, this.#slots, ...sharedParts])
+      each.archive(field);
     this.#eligibility.archive(field);
     this.#leadership = field(orNull(part(() => this.#newLeadership(this.#election.promised))), this.#leadership);
   }

@@ -41,7 +41,7 @@ export class Progress extends Archived {
     this.#window.onSent(lastIndex, bytes);
   }
 
-  onThrough(throughIndex: number, nowUs: number): void {
+  onAcceptedThrough(throughIndex: number, nowUs: number): void {
     if (throughIndex < this.#assumedIndex) {
       this.nextIndex = throughIndex + 1;
       this.#window.clear();
@@ -52,14 +52,14 @@ export class Progress extends Archived {
     this.throughIndex = throughIndex;
     this.timer.restart(nowUs);
     this.nextIndex = Math.max(this.nextIndex, throughIndex + 1);
-    this.#window.onConfirmed(throughIndex);
+    this.#window.onAcknowledged(throughIndex);
   }
 
   /**
    * Rewinds to the peer's latest reply for retransmission if it has made no progress for `stalledAfterUs`. Returns
    * whether the peer may have lost entries that it had accepted.
    */
-  resend(nowUs: number, stalledAfterUs: number): boolean {
+  rewindIfStalled(nowUs: number, stalledAfterUs: number): boolean {
     const hasRegressed = this.#latestReply < this.throughIndex;
     const isStalled = !this.#window.isEmpty || hasRegressed;
     if (!isStalled || !this.timer.hasExpired(nowUs, stalledAfterUs, this.#window.bytes)) return false;

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { ELECTION_US, entry, HEARTBEAT_US, effectsOfType, persistEffects, sendEffects } from '../bench.test-support.ts';
+import { ELECTION_US, effectsOfType, entry, HEARTBEAT_US, persistEffects, sendEffects } from '../bench.test-support.ts';
 import { accepted, appliedCommands, PaxosBench, type PaxosBenchOptions } from './paxos-bench.test-support.ts';
 
 const text = (command: Uint8Array): string => new TextDecoder().decode(command);
@@ -15,7 +15,7 @@ describe('a new leader', () => {
     const recovered = { term: 6, accepted: [accepted(1, 2, 'old'), accepted(2, 6, 'own'), accepted(3, 3, 'own')] };
     const options = { members: 5, recovered };
     const lead = (bench: PaxosBench): PaxosBench => {
-      bench.pass(ELECTION_US);
+      bench.advanceClock(ELECTION_US);
       bench.promise(2, [accepted(1, 5, 'newest'), accepted(2, 3, 'older'), accepted(3, 4, 'newer')]);
       bench.promise(3, [accepted(1, 4, 'newer'), accepted(2, 5, 'older')]);
       bench.persisted();
@@ -34,7 +34,7 @@ describe('a new leader', () => {
   it('campaigns immediately after a restart if it is the only voter and leases are off', () => {
     const restarted = (options: PaxosBenchOptions): string => {
       const member = new PaxosBench({ recovered: { term: 1, accepted: [accepted(1, 1, 'a')] }, ...options });
-      member.pass(0);
+      member.advanceClock(0);
       member.persisted();
       return member.role;
     };
@@ -63,7 +63,7 @@ describe('a new leader', () => {
   it('sends one prepare for all indexes that it does not know to be chosen (PI4)', () => {
     const log = [accepted(1, 2, 'a'), accepted(2, 2, 'b')];
     const candidate = new PaxosBench({ recovered: { term: 2, accepted: log, chosenIndex: 1 } });
-    candidate.pass(ELECTION_US);
+    candidate.advanceClock(ELECTION_US);
     expect(candidate.sent('prepare')).toEqual(
       [2, 3].map(() => ({ type: 'prepare', ballot: 4, fromIndex: 2, handover: 0 })),
     );
@@ -72,7 +72,7 @@ describe('a new leader', () => {
   it('promises its own ballot last, so that after a failed campaign it can follow a lower one (PI2)', () => {
     const candidate = new PaxosBench({ members: 5 });
     candidate.accept(2, 2, []);
-    candidate.pass(ELECTION_US);
+    candidate.advanceClock(ELECTION_US);
     candidate.promise(3);
     expect(candidate.sent('prepare')[0]?.ballot).toBe(6);
     candidate.accept(2, 2, [entry(1, 2, 'a')]);
@@ -85,7 +85,7 @@ describe('a new leader', () => {
 
   it('ignores stale pages of a promise (PI4)', () => {
     const candidate = new PaxosBench();
-    candidate.pass(ELECTION_US);
+    candidate.advanceClock(ELECTION_US);
     const part = { type: 'promise', ballot: 1, fromIndex: 7, accepted: [], nextIndex: 0 } as const;
     candidate.receive(2, part);
     candidate.persisted();
@@ -95,7 +95,7 @@ describe('a new leader', () => {
 
 describe('the leader in phase 2', () => {
   it('needs durable accepts from a majority, and counts its own accept only once it is durable (PI6)', () => {
-    const leader = new PaxosBench({ members: 5 }).leadChosen();
+    const leader = new PaxosBench({ members: 5 }).leadAndCommit();
     const previousCommitIndex = leader.commitIndex;
     leader.propose(1);
     leader.acceptedBy(2);
@@ -107,16 +107,18 @@ describe('the leader in phase 2', () => {
   });
 
   it('counts a member that lost accepted entries only once it has accepted them again (PI16)', () => {
-    const leader = new PaxosBench({ members: 5 }).leadChosen();
+    const leader = new PaxosBench({ members: 5 }).leadAndCommit();
     const previousCommitIndex = leader.commitIndex;
     leader.propose(1);
     leader.persisted();
     leader.acceptedBy(2);
     for (let heartbeats = 0; heartbeats < 3; heartbeats++) {
       leader.acceptedBy(2, previousCommitIndex);
-      leader.pass(HEARTBEAT_US);
+      leader.advanceClock(HEARTBEAT_US);
     }
-    expect(leader.sent('accept', 2).filter(({ entries }) => entries[0]?.index === previousCommitIndex + 1)).toHaveLength(2);
+    expect(
+      leader.sent('accept', 2).filter(({ entries }) => entries[0]?.index === previousCommitIndex + 1),
+    ).toHaveLength(2);
     leader.acceptedBy(3);
     // The network duplicates an old reply.
     const staleReply = { round: 1, firstIndex: 1, lastIndex: 0, throughIndex: previousCommitIndex + 1 };
@@ -127,7 +129,7 @@ describe('the leader in phase 2', () => {
   });
 
   it('counts accepts out of order, but applies entries in order (PI6)', () => {
-    const leader = new PaxosBench().leadChosen();
+    const leader = new PaxosBench().leadAndCommit();
     const next = leader.commitIndex + 1;
     for (const id of [1, 2]) leader.propose(id, `${id}`);
     leader.persisted();
@@ -166,14 +168,18 @@ describe('the leader in phase 2', () => {
   });
 
   it('retransmits from the peer’s latest position, even if that has moved back', () => {
-    const leader = new PaxosBench().leadChosen();
+    const leader = new PaxosBench().leadAndCommit();
     leader.propose(1);
     const [first] = leader
       .sent('accept', 3)
       .filter(({ entries }) => entries.length > 0)
       .slice(-1);
     const nextRetransmission = (): unknown => {
-      const effects = [leader.pass(HEARTBEAT_US), leader.pass(HEARTBEAT_US), leader.pass(HEARTBEAT_US)].flat();
+      const effects = [
+        leader.advanceClock(HEARTBEAT_US),
+        leader.advanceClock(HEARTBEAT_US),
+        leader.advanceClock(HEARTBEAT_US),
+      ].flat();
       return sendEffects(effects, 'accept', 3)
         .map(({ message }) => message.entries)
         .filter((entries) => entries.length > 0)[0];
@@ -201,7 +207,7 @@ describe('a read', () => {
   });
 
   it('is served only after a majority has acknowledged a round that began after the read (M8, R9, PI11)', () => {
-    const leader = new PaxosBench({ members: 5 }).leadChosen();
+    const leader = new PaxosBench({ members: 5 }).leadAndCommit();
     leader.read(9);
     const countReadyReads = (): number => effectsOfType(leader.effects, 'readReady').length;
     leader.acceptedBy(2);
@@ -212,10 +218,10 @@ describe('a read', () => {
   });
 
   it('is not answered by a leader that has lost its quorum and steps down (M8, PI11)', () => {
-    const leader = new PaxosBench().leadChosen();
-    leader.pass(ELECTION_US);
+    const leader = new PaxosBench().leadAndCommit();
+    leader.advanceClock(ELECTION_US);
     leader.read(9);
-    leader.pass(ELECTION_US);
+    leader.advanceClock(ELECTION_US);
     expect(leader.role).not.toBe('leader');
     expect(effectsOfType(leader.effects, 'readReady')).toEqual([]);
   });
@@ -226,12 +232,15 @@ describe('a proposal', () => {
     const member = new PaxosBench();
     member.propose(1);
     member.accept(2, 2, []);
-    member.pass(HEARTBEAT_US);
+    member.advanceClock(HEARTBEAT_US);
     expect(member.sent('forward', 2)).toHaveLength(1);
     const isolatedMember = new PaxosBench();
     isolatedMember.propose(1);
-    for (const bench of [member, isolatedMember]) bench.pass(5 * ELECTION_US);
-    expect([member, isolatedMember].map((bench) => effectsOfType(bench.effects, 'rejected')[0]?.reason)).toEqual(['Unknown', 'NoLeader']);
+    for (const bench of [member, isolatedMember]) bench.advanceClock(5 * ELECTION_US);
+    expect([member, isolatedMember].map((bench) => effectsOfType(bench.effects, 'rejected')[0]?.reason)).toEqual([
+      'Unknown',
+      'NoLeader',
+    ]);
   });
 
   it('is retransmitted by the proposing member whenever the leader’s ballot changes (R27)', () => {
@@ -252,13 +261,13 @@ it('a member behaves the same after each save and load (PI14)', () => {
     (bench) => bench.propose(1),
     (bench) => bench.read(2),
     (bench) => bench.persisted(),
-    (bench) => bench.pass(ELECTION_US),
+    (bench) => bench.advanceClock(ELECTION_US),
     (bench) => bench.promise(2, [accepted(2, 2, 'b')], 3),
     (bench) => bench.promise(2),
     (bench) => bench.persisted(),
     (bench) => bench.persisted(),
     (bench) => bench.acceptedBy(2, 2),
-    (bench) => bench.pass(HEARTBEAT_US),
+    (bench) => bench.advanceClock(HEARTBEAT_US),
     (bench) => bench.acceptedBy(3),
     (bench) => bench.prepare(2, 5, 1, 1),
     (bench) => bench.persisted(),
@@ -266,7 +275,7 @@ it('a member behaves the same after each save and load (PI14)', () => {
   for (const step of steps) {
     for (const bench of [original, reloaded]) step(bench);
     reloaded.reload();
-    expect(reloaded.saved()).toEqual(original.saved());
+    expect(reloaded.saveState()).toEqual(original.saveState());
   }
   expect(reloaded.effects).toEqual(original.effects);
 });

@@ -92,7 +92,7 @@ export class Slots extends Archived {
    * Returns the last index of the gap-free run after `index`, at most `lastIndex`. A gap below a chosen entry occurs
    * only if the disk lost the log's tail, including the record of the snapshot that had replaced the older entries.
    */
-  through(index: number, lastIndex: number): number {
+  lastContiguousIndex(index: number, lastIndex: number): number {
     let through = index;
     while (through < lastIndex && this.#slots.has(through + 1)) through++;
     return through;

@@ -40,7 +40,7 @@ export class Checkpoints extends Archived {
   }
 
   /** Announces this member's own checkpoint. Returns whether this made it stable. */
-  reach(sequence: number, digest: string): boolean {
+  announce(sequence: number, digest: string): boolean {
     const { proofs, member, broadcast } = this.#context;
     const vote = proofs.sign<Checkpoint>({ type: 'checkpoint', member, sequence, digest });
     broadcast(vote);
@@ -62,7 +62,7 @@ export class Checkpoints extends Archived {
   }
 
   /** This member's own checkpoints that are not stable yet. */
-  own(): Checkpoint[] {
+  ownVotes(): Checkpoint[] {
     return [...this.#votes.values()].flatMap((votes) => votes.get(this.#context.member) ?? []);
   }
 

@@ -54,7 +54,7 @@ export function signedCodec<Type extends Signed['type']>(type: Type): Codec<OfTy
   return {
     encode: (writer, message) => pbftCodec.encode(writer, message),
     decode: (reader) => {
-      codec ??= pbftCodec.only(type) as Codec<unknown> as Codec<OfType<Signed, Type>>;
+      codec ??= pbftCodec.forType(type) as Codec<unknown> as Codec<OfType<Signed, Type>>;
       return codec.decode(reader);
     },
   };

@@ -14,7 +14,7 @@ const SNAPSHOTS = list(record<Pick<Snapshot, 'sequence' | 'state'>>({ sequence: 
 
 export interface ExecutionOptions {
   readonly service: Service;
-  readonly seals: Signer;
+  readonly signer: Signer;
   readonly partBytes: number;
   readonly rules: PbftRules;
 }
@@ -42,7 +42,7 @@ export class Execution {
     return this.#snapshots;
   }
 
-  answered(client: number): LastReply | null {
+  lastReply(client: number): LastReply | null {
     return this.#lastReplies.get(client) ?? null;
   }
 
@@ -68,7 +68,9 @@ export class Execution {
 
   /** Drops snapshots from before a stable checkpoint, once this member has reached it. */
   release(stable: number): void {
-    this.#snapshots = this.#snapshots.filter(({ sequence }) => sequence >= stable || sequence === this.#newestSnapshotSequence());
+    this.#snapshots = this.#snapshots.filter(
+      ({ sequence }) => sequence >= stable || sequence === this.#newestSnapshotSequence(),
+    );
   }
 
   install(sequence: number, state: Uint8Array): void {
@@ -107,7 +109,7 @@ export class Execution {
   }
 
   #toSnapshot(sequence: number, state: Uint8Array): Snapshot {
-    return new Snapshot(sequence, state, this.#options.partBytes, this.#options.seals);
+    return new Snapshot(sequence, state, this.#options.partBytes, this.#options.signer);
   }
 
   state(): Uint8Array {

@@ -8,8 +8,8 @@ import type { Mark } from '../replica.ts';
 import { MISSING_MAX, signedCodec } from './codec.ts';
 import type { Context } from './context.ts';
 import type { Certificate, PbftMessage, Request, Vote } from './message.ts';
+import { BATCH_BYTES_MAX } from './pending-requests.ts';
 import type { StoredSlot } from './record.ts';
-import { BATCH_BYTES_MAX } from './waiting.ts';
 
 /** What this member knows about one sequence number. */
 interface Slot {
@@ -83,7 +83,7 @@ export class Ordering extends Archived {
   propose(view: number, batch: readonly Request[]): void {
     const { proofs, member, broadcast } = this.#context;
     const sequence = this.#nextSequence++;
-    const digest = proofs.digestOf(batch);
+    const digest = proofs.digestBatch(batch);
     const prePrepare = proofs.sign<Vote>({ type: 'prePrepare', member, view, sequence, digest });
     this.#accept(this.#slot(sequence), prePrepare, batch);
     broadcast({ type: 'proposal', prePrepare, batch });
@@ -94,7 +94,7 @@ export class Ordering extends Archived {
   onProposal(prePrepare: Vote, batch: readonly Request[]): void {
     const { proofs, rules } = this.#context;
     const { view, sequence, digest, member } = prePrepare;
-    if (view !== this.#view || member !== proofs.primaryOf(view) || !this.#isInWindow(sequence)) return;
+    if (view !== this.#view || member !== proofs.getPrimary(view) || !this.#isInWindow(sequence)) return;
     const { proposed = null, accepted = false } = this.#slots.get(sequence) ?? {};
     const isAwaited = !accepted && proposed?.view === view && proposed.digest === digest;
     if (!isAwaited && !rules.mayAccept(proposed, prePrepare)) return;
@@ -130,7 +130,7 @@ export class Ordering extends Archived {
     const [{ sequence, digest } = { sequence: 0, digest: '' }] = commits;
     const slot = this.#slots.get(sequence);
     if (sequence === 0 || sequence > this.#stable + window || slot?.committed?.length) return;
-    if (proofs.digestOf(batch) !== digest || !proofs.isCommitted(commits)) return;
+    if (proofs.digestBatch(batch) !== digest || !proofs.isCommitted(commits)) return;
     const existing = this.#slot(sequence);
     existing.committed = commits;
     existing.batches.set(digest, batch);
@@ -147,7 +147,7 @@ export class Ordering extends Archived {
   }
 
   /** Returns the digests of batches that this member needs from others. */
-  missing(): string[] {
+  missingDigests(): string[] {
     const digests: string[] = [];
     for (const slot of this.#slots.values()) {
       const digest = this.#missingDigest(slot);
@@ -156,8 +156,8 @@ export class Ordering extends Archived {
     return digests;
   }
 
-  batchOf(digest: string): readonly Request[] | null {
-    if (digest === this.#context.proofs.nothing) return [];
+  findBatchByDigest(digest: string): readonly Request[] | null {
+    if (digest === this.#context.proofs.emptyBatchDigest) return [];
     for (const { batches } of this.#slots.values()) {
       const batch = batches.get(digest);
       if (batch !== undefined) return batch;
@@ -247,7 +247,7 @@ export class Ordering extends Archived {
 
   // ── persistence and recovery ──────────────────────────────────────────────────────────────────────────────
 
-  kept(): [number, StoredSlot][] {
+  storedSlots(): [number, StoredSlot][] {
     return [...this.#slots].map(([sequence, { proposed, accepted, prepared, batches }]) => {
       return [sequence, { accepted: accepted ? proposed : null, prepared, batches: [...batches.values()] }];
     });
@@ -262,7 +262,7 @@ export class Ordering extends Archived {
     this.recoverView(view, prePrepares);
     for (const [sequence, { accepted, prepared, batches }] of slots) {
       const slot = this.#slot(sequence);
-      for (const batch of batches) slot.batches.set(this.#context.proofs.digestOf(batch), batch);
+      for (const batch of batches) slot.batches.set(this.#context.proofs.digestBatch(batch), batch);
       slot.prepared = prepared;
       // The current view may have a newer proposal for this slot, whose batch had not arrived yet.
       if (accepted === null || accepted.view < (slot.proposed?.view ?? 0)) continue;
@@ -367,7 +367,7 @@ export class Ordering extends Archived {
   #isValidProposal(prePrepare: Vote, batch: readonly Request[]): boolean {
     const { proofs } = this.#context;
     if (batch.reduce((bytes, { operation }) => bytes + operation.length, 0) > BATCH_BYTES_MAX) return false;
-    const isGenuine = proofs.digestOf(batch) === prePrepare.digest && proofs.isSigned(prePrepare);
+    const isGenuine = proofs.digestBatch(batch) === prePrepare.digest && proofs.isSigned(prePrepare);
     return isGenuine && batch.every((request) => proofs.isSignedByClient(request));
   }
 
@@ -379,7 +379,7 @@ export class Ordering extends Archived {
   }
 
   #findBatch({ batches }: Slot, digest: string): readonly Request[] | null {
-    return digest === this.#context.proofs.nothing ? [] : (batches.get(digest) ?? null);
+    return digest === this.#context.proofs.emptyBatchDigest ? [] : (batches.get(digest) ?? null);
   }
 
   #isInWindow(sequence: number): boolean {

@@ -25,15 +25,15 @@ import {
   sortMembers,
 } from './options.ts';
 import { Ordering } from './ordering.ts';
-import { SlowPrimaryDetector } from './pace.ts';
+import { PendingRequests } from './pending-requests.ts';
 import { Proofs } from './proofs.ts';
 import { type Image, type PbftRecord, recordCodec } from './record.ts';
 import { Reports } from './reports.ts';
 import { PBFT_RULES, type PbftRules } from './rules.ts';
+import { SlowPrimaryDetector } from './slow-primary-detector.ts';
 import { Transfer } from './snapshot.ts';
 import { Suspicions } from './suspicions.ts';
 import { Views } from './views.ts';
-import { PendingRequests } from './waiting.ts';
 
 /** Maximum number of sequence numbers for which this member retransmits in reply to one status message. */
 const MAX_RETRANSMITTED_SEQUENCES = 16;
@@ -88,7 +88,7 @@ export class Pbft extends Archived {
     this.#outbox = outbox;
     this.#recordsMax = RECORDS_PER_SEQUENCE * window;
     this.#others = members.filter((other) => other !== member);
-    this.#proofs = new Proofs({ member, members, seals: signer, window, rules });
+    this.#proofs = new Proofs({ member, members, signer, window, rules });
     const context: Context = {
       member,
       proofs: this.#proofs,
@@ -98,7 +98,7 @@ export class Pbft extends Archived {
       persist: (record) => this.#persist(record),
       broadcast: (message) => this.#broadcast(message),
     };
-    this.#execution = new Execution({ service, seals: signer, partBytes, rules });
+    this.#execution = new Execution({ service, signer, partBytes, rules });
     this.#checkpoints = new Checkpoints(context, checkpointEvery);
     this.#ordering = new Ordering(context, (batch) => this.#onAccepted(batch));
     this.#slowPrimary = new SlowPrimaryDetector(rules);
@@ -109,15 +109,15 @@ export class Pbft extends Archived {
 
   #viewsHooks(): ConstructorParameters<typeof Views>[1] {
     return {
-      account: () => {
+      viewChangeContents: () => {
         const { stable, proof } = this.#checkpoints;
         return { stable, proof, prepared: this.#ordering.certificates() };
       },
       onLeft: () => {
         this.#ordering.leave();
-        this.#slowPrimary.restart();
-        this.#reports.forget();
-        this.#suspicions.restart();
+        this.#slowPrimary.reset();
+        this.#reports.clear();
+        this.#suspicions.reset();
       },
       onEntered: (newView) => this.#onEntered(newView),
     };
@@ -131,14 +131,14 @@ export class Pbft extends Archived {
       case 'start':
         return this.#onStart(event.records);
       case 'receive':
-        if (this.#isActivePrimary(event.from)) this.#suspicions.onHeard();
+        if (this.#isActivePrimary(event.from)) this.#suspicions.onPrimaryMessage();
         this.#onReceive(event.from, event.message);
         return this.#execute();
       case 'persisted':
         this.#ordering.onPersisted(event.mark);
         return this.#execute();
       case 'unreachable':
-        if (this.#isActivePrimary(event.peer)) this.#suspicions.onClosed();
+        if (this.#isActivePrimary(event.peer)) this.#suspicions.onConnectionClosed();
         return;
       case 'tick':
         return this.#onTick();
@@ -168,8 +168,8 @@ export class Pbft extends Archived {
     return {
       view,
       active,
-      primary: this.#proofs.primaryOf(view),
-      followed: activeView === null ? 0 : this.#proofs.primaryOf(activeView),
+      primary: this.#proofs.getPrimary(view),
+      followed: activeView === null ? 0 : this.#proofs.getPrimary(activeView),
       executed: this.#execution.sequence,
       stable: this.#checkpoints.stable,
       highest: this.#ordering.highest,
@@ -224,32 +224,32 @@ export class Pbft extends Archived {
 
   #onRequest(request: Request): void {
     const { client, timestamp } = request;
-    const lastReply = this.#execution.answered(client);
+    const lastReply = this.#execution.lastReply(client);
     if (!this.#rules.isNew(timestamp, lastReply?.timestamp ?? 0)) {
       if (lastReply?.timestamp === timestamp) this.#reply(client, timestamp, lastReply.result);
       return;
     }
     if (!this.#proofs.isSignedByClient(request) || !this.#pending.add(request, this.#nowUs)) return;
-    if (!this.#isPrimary()) this.#send(this.#proofs.primaryOf(this.#views.view), request);
+    if (!this.#isPrimary()) this.#send(this.#proofs.getPrimary(this.#views.view), request);
   }
 
   /** Proposed requests stay pending too, because a faulty primary may have sent the others different proposals. */
   #onAccepted(batch: readonly Request[]): void {
     const { view } = this.#views;
     for (const request of batch) {
-      const last = this.#execution.answered(request.client)?.timestamp ?? 0;
+      const last = this.#execution.lastReply(request.client)?.timestamp ?? 0;
       if (request.timestamp > last) this.#pending.add(request, this.#nowUs, view);
     }
   }
 
   #isPrimary(): boolean {
-    return this.#views.active && this.#proofs.primaryOf(this.#views.view) === this.#options.member;
+    return this.#views.active && this.#proofs.getPrimary(this.#views.view) === this.#options.member;
   }
 
   #propose(): void {
     const { batch: batchMax, underway } = this.#limits;
     while (this.#isPrimary() && this.#ordering.hasRoom && this.#ordering.next - this.#execution.sequence <= underway) {
-      const batch = this.#pending.take(this.#views.view, batchMax);
+      const batch = this.#pending.takeBatch(this.#views.view, batchMax);
       if (batch.length === 0) return;
       this.#ordering.propose(this.#views.view, batch);
     }
@@ -273,7 +273,7 @@ export class Pbft extends Archived {
     let waitedUs = -1;
     const { view, timeoutUs } = this.#views;
     for (const client of this.#pending.clients()) {
-      const executedRequest = this.#pending.settle(client, this.#execution.answered(client)?.timestamp ?? 0);
+      const executedRequest = this.#pending.removeExecuted(client, this.#execution.lastReply(client)?.timestamp ?? 0);
       if (executedRequest === null) continue;
       waitedUs = Math.max(waitedUs, this.#nowUs - executedRequest.sinceUs);
       if (executedRequest.proposedIn === view && !this.#isPrimary())
@@ -300,7 +300,7 @@ export class Pbft extends Archived {
   #checkpoint(): void {
     const { sequence, digest } = this.#execution.takeSnapshot();
     this.#persist(this.#buildImage());
-    if (this.#checkpoints.reach(sequence, digest)) this.#onStable();
+    if (this.#checkpoints.announce(sequence, digest)) this.#onStable();
   }
 
   #onStable(): void {
@@ -320,24 +320,24 @@ export class Pbft extends Archived {
   #missingDigests(): string[] {
     if (!this.#isBehind()) {
       this.#transfer = null;
-      return this.#ordering.missing();
+      return this.#ordering.missingDigests();
     }
     const { stable, digest } = this.#checkpoints;
     if (this.#transfer?.sequence !== stable) {
       const cachedParts = this.#transfer?.contents ?? this.#execution.snapshots.at(-1)?.contents ?? new Map();
       this.#transfer = new Transfer(stable, digest, cachedParts);
     }
-    return this.#transfer.missing();
+    return this.#transfer.missingDigests();
   }
 
   #onContent(bytes: Uint8Array): void {
     const digest = this.#options.seals.digest(bytes);
-    if (this.#transfer?.take(digest, bytes)) {
-      if (this.#transfer.missing().length === 0) this.#install(this.#transfer);
+    if (this.#transfer?.addContent(digest, bytes)) {
+      if (this.#transfer.missingDigests().length === 0) this.#install(this.#transfer);
       return;
     }
     // A quorum vouches for this digest, so the batch is well formed.
-    if (this.#ordering.missing().includes(digest))
+    if (this.#ordering.missingDigests().includes(digest))
       this.#ordering.onBatch(digest, batchCodec.decode(new ByteReader(bytes)));
   }
 
@@ -371,15 +371,17 @@ export class Pbft extends Archived {
    */
   #isFarBehind(): boolean {
     const wasPaused = this.#nowUs > this.#nextStatusAtUs + this.#timing.viewTimeoutUs / 2;
-    return wasPaused || this.#isBehind() || this.#reports.executed > this.#execution.sequence + MAX_RETRANSMITTED_SEQUENCES;
+    return (
+      wasPaused || this.#isBehind() || this.#reports.executed > this.#execution.sequence + MAX_RETRANSMITTED_SEQUENCES
+    );
   }
 
   #onTick(): void {
     if (this.#isFarBehind()) {
-      this.#pending.restart(this.#nowUs);
-      this.#suspicions.waitAgain();
+      this.#pending.restartTimers(this.#nowUs);
+      this.#suspicions.restartSilenceTimer();
     }
-    if (this.#nowUs >= this.#viewChangeDeadlineUs()) this.#views.leaveFor(this.#views.view + 1);
+    if (this.#nowUs >= this.#viewChangeDeadlineUs()) this.#views.startViewChange(this.#views.view + 1);
     this.#views.onTick();
     if (this.#nowUs >= Math.min(this.#nextStatusAtUs, this.#suspicions.deadlineUs)) this.#broadcastStatus();
     this.#execute();
@@ -388,11 +390,11 @@ export class Pbft extends Archived {
   /** Whether `other` is the primary of this member's active view. */
   #isActivePrimary(other: number): boolean {
     const { view, active } = this.#views;
-    return active && other === this.#proofs.primaryOf(view) && other !== this.#options.member;
+    return active && other === this.#proofs.getPrimary(view) && other !== this.#options.member;
   }
 
   #broadcastSuspicion(): void {
-    const own = this.#suspicions.own(this.#views.view, this.#execution.sequence);
+    const own = this.#suspicions.signIfSuspected(this.#views.view, this.#execution.sequence);
     if (own === null) return;
     this.#broadcast(own);
     this.#onSuspicion(own);
@@ -406,19 +408,19 @@ export class Pbft extends Archived {
   #onSuspected(proof: readonly Suspicion[]): void {
     const view = proof[0]?.view ?? -1;
     if (view < this.#views.view || !this.#proofs.isSuspected(proof)) return;
-    this.#suspicions.keep(proof);
+    this.#suspicions.storeProof(proof);
     this.#broadcast({ type: 'suspected', proof });
-    this.#views.leaveFor(view + 1);
+    this.#views.startViewChange(view + 1);
   }
 
   #onEntered({ view, viewChanges, prePrepares }: NewView): void {
-    this.#suspicions.restart();
-    const { proof } = this.#proofs.beginning(viewChanges);
+    this.#suspicions.reset();
+    const { proof } = this.#proofs.computeViewStart(viewChanges);
     if (this.#checkpoints.onProof(proof)) this.#onStable();
-    this.#pending.restart(this.#nowUs);
+    this.#pending.restartTimers(this.#nowUs);
     this.#ordering.enter(view, prePrepares);
     this.#relay();
-    if (this.#ordering.missing().length > 0) this.#broadcastStatus();
+    if (this.#ordering.missingDigests().length > 0) this.#broadcastStatus();
   }
 
   /**
@@ -427,7 +429,7 @@ export class Pbft extends Archived {
   #relay(): void {
     const { view, active } = this.#views;
     if (this.#isPrimary()) return;
-    const others = active ? [this.#proofs.primaryOf(view)] : this.#others;
+    const others = active ? [this.#proofs.getPrimary(view)] : this.#others;
     for (const request of this.#pending.unproposed(view)) for (const other of others) this.#send(other, request);
   }
 
@@ -464,7 +466,7 @@ export class Pbft extends Archived {
     this.#statusRepliedAtUs.set(from, this.#nowUs);
     const { stable, proof } = this.#checkpoints;
     if (status.stable < stable) this.#send(from, { type: 'stable', proof });
-    for (const vote of this.#checkpoints.own()) if (vote.sequence > status.stable) this.#send(from, vote);
+    for (const vote of this.#checkpoints.ownVotes()) if (vote.sequence > status.stable) this.#send(from, vote);
     this.#retransmitView(from, status);
     for (let sequence = status.executed + 1; sequence <= status.executed + MAX_RETRANSMITTED_SEQUENCES; sequence++) {
       for (const message of this.#ordering.messagesFor(sequence)) this.#send(from, message);
@@ -473,12 +475,12 @@ export class Pbft extends Archived {
   }
 
   #retransmitView(to: number, { view, active }: Status): void {
-    const { newView, own } = this.#views;
+    const { newView, ownViewChange } = this.#views;
     const isBehindInView = view < this.#views.view || (view === this.#views.view && !active);
     if (isBehindInView && newView !== null) this.#send(to, newView);
-    if (own !== null && isBehindInView) this.#send(to, own);
+    if (ownViewChange !== null && isBehindInView) this.#send(to, ownViewChange);
     const { proof } = this.#suspicions;
-    if (own !== null && view <= (proof[0]?.view ?? -1)) this.#send(to, { type: 'suspected', proof });
+    if (ownViewChange !== null && view <= (proof[0]?.view ?? -1)) this.#send(to, { type: 'suspected', proof });
   }
 
   #sendContent(to: number, digest: string): void {
@@ -486,7 +488,7 @@ export class Pbft extends Archived {
       const bytes = contents.get(digest);
       if (bytes !== undefined) return this.#send(to, { type: 'content', bytes });
     }
-    const batch = this.#ordering.batchOf(digest);
+    const batch = this.#ordering.findBatchByDigest(digest);
     if (batch !== null) this.#send(to, { type: 'content', bytes: encodeBatch(batch) });
   }
 
@@ -499,7 +501,7 @@ export class Pbft extends Archived {
     this.#views.resume();
     this.#nextStatusAtUs = this.#nowUs;
     for (const { sequence, digest } of this.#execution.snapshots) {
-      if (sequence > this.#checkpoints.stable && this.#checkpoints.reach(sequence, digest)) this.#onStable();
+      if (sequence > this.#checkpoints.stable && this.#checkpoints.announce(sequence, digest)) this.#onStable();
     }
   }
 
@@ -536,7 +538,14 @@ export class Pbft extends Archived {
   #buildImage(): Image {
     const { view, newView } = this.#views;
     const snapshots = this.#execution.snapshots.map(({ sequence, state }) => ({ sequence, state }));
-    return { type: 'image', view, newView, proof: this.#checkpoints.proof, snapshots, slots: this.#ordering.kept() };
+    return {
+      type: 'image',
+      view,
+      newView,
+      proof: this.#checkpoints.proof,
+      snapshots,
+      slots: this.#ordering.storedSlots(),
+    };
   }
 
   #persist(record: PbftRecord): Mark {

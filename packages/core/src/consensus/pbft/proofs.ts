@@ -21,7 +21,7 @@ import type { PbftRules } from './rules.ts';
 export interface ProofsOptions {
   readonly member: number;
   readonly members: readonly number[];
-  readonly seals: Signer;
+  readonly signer: Signer;
   readonly window: number;
   readonly rules: PbftRules;
 }
@@ -43,41 +43,41 @@ export class Proofs {
    * Digest of the empty batch (the null request of §4.4). A new view uses it for sequence numbers at which no batch
    * prepared.
    */
-  readonly nothing: string;
+  readonly emptyBatchDigest: string;
   readonly #options: ProofsOptions;
 
   constructor(options: ProofsOptions) {
-    const { members, rules, seals: signer } = options;
+    const { members, rules, signer } = options;
     this.#options = options;
     this.faults = rules.faults(members.length);
     this.quorum = rules.quorum(members.length, this.faults);
-    this.nothing = signer.digest(encodeBatch([]));
+    this.emptyBatchDigest = signer.digest(encodeBatch([]));
   }
 
   /** Returns the primary of a view: p = v mod |R| (§4). */
-  primaryOf(view: number): number {
+  getPrimary(view: number): number {
     const { members } = this.#options;
     return defined(members[view % members.length], 'every view has a primary');
   }
 
-  digestOf(batch: readonly Request[]): string {
-    return this.#options.seals.digest(encodeBatch(batch));
+  digestBatch(batch: readonly Request[]): string {
+    return this.#options.signer.digest(encodeBatch(batch));
   }
 
   sign<S extends Statement>(statement: Unsigned<S>): S {
     assert(statement.member === this.#options.member, 'a member signs for itself');
-    return { ...statement, signature: this.#options.seals.sign(contentOf(statement)) } as unknown as S;
+    return { ...statement, signature: this.#options.signer.sign(contentOf(statement)) } as unknown as S;
   }
 
   isSigned(statement: Statement): boolean {
-    const { members, seals: signer } = this.#options;
+    const { members, signer } = this.#options;
     if (!members.includes(statement.member)) return false;
     return signer.verify(statement.member, contentOf(statement), statement.signature);
   }
 
   /** Whether the request has a valid signature of a client. */
   isSignedByClient(request: Request): boolean {
-    const { members, seals: signer } = this.#options;
+    const { members, signer } = this.#options;
     if (members.includes(request.client)) return false;
     return signer.verify(request.client, contentOf(request), request.signature);
   }
@@ -122,7 +122,7 @@ export class Proofs {
     return this.#countVoters(matching) + 1 < this.quorum ? null : { prePrepare, prepares: matching };
   }
 
-  isViewChange(change: ViewChange): boolean {
+  isValidViewChange(change: ViewChange): boolean {
     if (!this.isSigned(change)) return false;
     if (!this.#options.rules.checksProofs()) return true;
     const { stable, proof, prepared, view } = change;
@@ -137,23 +137,23 @@ export class Proofs {
   }
 
   #isPrepared({ prePrepare, prepares }: Certificate): boolean {
-    if (prePrepare.member !== this.primaryOf(prePrepare.view)) return false;
+    if (prePrepare.member !== this.getPrimary(prePrepare.view)) return false;
     const areAllMatching = this.prepared(prePrepare, prepares)?.prepares.length === prepares.length;
     return areAllMatching && this.isSigned(prePrepare) && prepares.every((vote) => this.isSigned(vote));
   }
 
   /** Validates V and recomputes O, as every backup must (§4.4). */
-  isNewView(newView: NewView): boolean {
+  isValidNewView(newView: NewView): boolean {
     const { view, member, viewChanges, prePrepares } = newView;
-    if (member !== this.primaryOf(view) || !this.isSigned(newView)) return false;
+    if (member !== this.getPrimary(view) || !this.isSigned(newView)) return false;
     const areSigned = prePrepares.every((vote) => vote.view === view && vote.member === member && this.isSigned(vote));
     if (!areSigned) return false;
     const hasQuorum =
-      viewChanges.every((change) => change.view === view && this.isViewChange(change)) &&
+      viewChanges.every((change) => change.view === view && this.isValidViewChange(change)) &&
       this.#countVoters(viewChanges) >= this.quorum;
     if (!hasQuorum) return false;
     if (!this.#options.rules.checksNewView()) return true;
-    const { stable, digests } = this.beginning(viewChanges);
+    const { stable, digests } = this.computeViewStart(viewChanges);
     return (
       digests.length === prePrepares.length &&
       prePrepares.every(({ sequence, digest }, i) => sequence === stable + 1 + i && digest === digests[i])
@@ -164,7 +164,7 @@ export class Proofs {
    * Returns for each sequence number the batch that prepared in the latest view, or the empty batch (§4.4, steps 1 and
    * 2).
    */
-  beginning(viewChanges: readonly ViewChange[]): ViewStart {
+  computeViewStart(viewChanges: readonly ViewChange[]): ViewStart {
     let last: ViewChange | null = null;
     for (const change of viewChanges) if (last === null || change.stable > last.stable) last = change;
     const stable = last?.stable ?? 0;
@@ -177,7 +177,7 @@ export class Proofs {
       if (view > (latest.get(sequence)?.view ?? -1)) latest.set(sequence, prePrepare);
     }
     const digests = Array.from({ length: highest - stable }, (_, i) => {
-      return latest.get(stable + 1 + i)?.digest ?? this.nothing;
+      return latest.get(stable + 1 + i)?.digest ?? this.emptyBatchDigest;
     });
     return { stable, proof: last?.proof ?? [], digests };
   }

@@ -28,7 +28,7 @@ export class Reports extends Archived {
   }
 
   /** Called when this member leaves its view. The reports are then stale, because the others may have left it too. */
-  forget(): void {
+  clear(): void {
     this.#reports.clear();
   }
 

@@ -54,15 +54,15 @@ export class Transfer extends Archived {
   }
 
   /** The digests to request next. Empty once the snapshot is complete. */
-  missing(): string[] {
+  missingDigests(): string[] {
     const parts = this.#partDigests();
     if (parts === null) return [this.digest];
     return [...new Set(parts)].filter((part) => !this.#contents.has(part)).slice(0, MISSING_MAX);
   }
 
   /** Stores a received part. Returns false if it was not needed. */
-  take(digest: string, bytes: Uint8Array): boolean {
-    if (!this.missing().includes(digest)) return false;
+  addContent(digest: string, bytes: Uint8Array): boolean {
+    if (!this.missingDigests().includes(digest)) return false;
     this.#contents.set(digest, bytes);
     // Drops cached parts that do not belong to this snapshot.
     const parts = new Set([this.digest, ...(this.#partDigests() ?? [])]);
@@ -72,7 +72,7 @@ export class Transfer extends Archived {
 
   state(): Uint8Array {
     const parts = this.#partDigests();
-    assert(parts !== null && this.missing().length === 0, 'a state is read when all of it is here');
+    assert(parts !== null && this.missingDigests().length === 0, 'a state is read when all of it is here');
     return encoded((writer) => {
       for (const part of parts) writer.raw(this.#contents.get(part) as Uint8Array);
     });

@@ -55,7 +55,7 @@ export class Suspicions extends Archived {
     return this.#proof;
   }
 
-  onClosed(): void {
+  onConnectionClosed(): void {
     const nowUs = this.#context.nowUs();
     this.#disconnect = { silentSinceUs: nowUs, isConfirmed: false, ...this.#disconnect, closedUs: nowUs };
   }
@@ -64,20 +64,20 @@ export class Suspicions extends Archived {
    * Called for each message from the primary. Clears the disconnect, unless the message may have been sent before the
    * primary died.
    */
-  onHeard(): void {
+  onPrimaryMessage(): void {
     if (this.#disconnect !== null && this.#context.nowUs() - this.#disconnect.closedUs >= this.#statusUs)
       this.#disconnect = null;
-    this.waitAgain();
+    this.restartSilenceTimer();
   }
 
   /** Restarts the silence timer. */
-  waitAgain(): void {
+  restartSilenceTimer(): void {
     if (this.#disconnect !== null)
       this.#disconnect = { ...this.#disconnect, silentSinceUs: this.#context.nowUs(), isConfirmed: false };
   }
 
   /** Signs a suspicion if the primary has been silent for long enough since its connection closed. */
-  own(view: number, executed: number): Suspicion | null {
+  signIfSuspected(view: number, executed: number): Suspicion | null {
     const { member, proofs, nowUs } = this.#context;
     if (this.#disconnect === null) return null;
     this.#disconnect.isConfirmed ||= nowUs() >= this.deadlineUs;
@@ -93,12 +93,12 @@ export class Suspicions extends Archived {
   }
 
   /** Stores the proof, to retransmit it to members that missed it. */
-  keep(proof: readonly Suspicion[]): void {
+  storeProof(proof: readonly Suspicion[]): void {
     this.#proof = proof;
   }
 
   /** Resets the state for a new primary. */
-  restart(): void {
+  reset(): void {
     this.#disconnect = null;
     this.#latest.clear();
   }

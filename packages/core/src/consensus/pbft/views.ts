@@ -12,7 +12,7 @@ import type { PbftTiming } from './options.ts';
 
 export interface ViewsHooks {
   /** Returns the contents of this member's VIEW-CHANGE message (§4.4: n, C and P). */
-  readonly account: () => {
+  readonly viewChangeContents: () => {
     readonly stable: number;
     readonly proof: readonly Checkpoint[];
     readonly prepared: readonly Certificate[];
@@ -66,7 +66,7 @@ export class Views extends Archived {
   }
 
   /** This member's own view change while it waits for a new view, otherwise null. */
-  get own(): ViewChange | null {
+  get ownViewChange(): ViewChange | null {
     return this.#active ? null : (this.#viewChanges.get(this.#context.member) ?? null);
   }
 
@@ -76,10 +76,10 @@ export class Views extends Archived {
   }
 
   onTick(): void {
-    if (this.#context.nowUs() >= this.#deadlineUs) this.leaveFor(this.#view + 1);
+    if (this.#context.nowUs() >= this.#deadlineUs) this.startViewChange(this.#view + 1);
   }
 
-  leaveFor(view: number): void {
+  startViewChange(view: number): void {
     const { member, proofs, persist, broadcast } = this.#context;
     if (this.timeoutUs < this.#timing.longestTimeoutUs) this.#failures++;
     this.#view = view;
@@ -88,7 +88,7 @@ export class Views extends Archived {
     this.#deadlineUs = Number.POSITIVE_INFINITY;
     persist({ type: 'left', view });
     this.#hooks.onLeft();
-    const change = proofs.sign<ViewChange>({ type: 'viewChange', member, view, ...this.#hooks.account() });
+    const change = proofs.sign<ViewChange>({ type: 'viewChange', member, view, ...this.#hooks.viewChangeContents() });
     this.#viewChanges.set(member, change);
     broadcast(change);
     this.#maybeBeginView();
@@ -97,7 +97,7 @@ export class Views extends Archived {
   onViewChange(change: ViewChange): void {
     const { member, view } = change;
     if (view < this.#view || (view === this.#view && this.#active)) return;
-    if ((this.#viewChanges.get(member)?.view ?? -1) >= view || !this.#context.proofs.isViewChange(change)) return;
+    if ((this.#viewChanges.get(member)?.view ?? -1) >= view || !this.#context.proofs.isValidViewChange(change)) return;
     this.#viewChanges.set(member, change);
     this.#maybeJoinViewChange();
     this.#maybeBeginView();
@@ -106,7 +106,7 @@ export class Views extends Archived {
   onNewView(newView: NewView): void {
     const { view } = newView;
     if (view < this.#view || (view === this.#view && this.#active)) return;
-    if (this.#context.proofs.isNewView(newView)) this.#enter(newView);
+    if (this.#context.proofs.isValidNewView(newView)) this.#enter(newView);
   }
 
   /** Restores the last view in the log. `newView` is null if the member was waiting for that view. */
@@ -120,8 +120,11 @@ export class Views extends Archived {
   resume(): void {
     const { member, proofs } = this.#context;
     if (this.#active) return;
-    const ownState = this.#hooks.account();
-    this.#viewChanges.set(member, proofs.sign<ViewChange>({ type: 'viewChange', member, view: this.#view, ...ownState }));
+    const ownState = this.#hooks.viewChangeContents();
+    this.#viewChanges.set(
+      member,
+      proofs.sign<ViewChange>({ type: 'viewChange', member, view: this.#view, ...ownState }),
+    );
     this.#maybeBeginView();
   }
 
@@ -131,8 +134,11 @@ export class Views extends Archived {
    */
   #maybeJoinViewChange(): void {
     const { rules, proofs, member } = this.#context;
-    const laterViewChanges = [...this.#viewChanges.values()].filter((change) => change.member !== member && change.view > this.#view);
-    if (rules.joins(laterViewChanges.length, proofs.faults)) this.leaveFor(Math.min(...laterViewChanges.map(({ view }) => view)));
+    const laterViewChanges = [...this.#viewChanges.values()].filter(
+      (change) => change.member !== member && change.view > this.#view,
+    );
+    if (rules.joins(laterViewChanges.length, proofs.faults))
+      this.startViewChange(Math.min(...laterViewChanges.map(({ view }) => view)));
   }
 
   /**
@@ -148,8 +154,8 @@ export class Views extends Archived {
     if (currentViewChanges.length < proofs.quorum) return;
     if (this.#deadlineUs === Number.POSITIVE_INFINITY) this.#deadlineUs = nowUs() + this.timeoutUs;
     const changes = currentViewChanges.filter((change) => change.view === view);
-    if (changes.length < proofs.quorum || proofs.primaryOf(view) !== member) return;
-    const { stable, digests } = proofs.beginning(changes);
+    if (changes.length < proofs.quorum || proofs.getPrimary(view) !== member) return;
+    const { stable, digests } = proofs.computeViewStart(changes);
     const prePrepares = digests.map((digest, i) => {
       return proofs.sign<Vote>({ type: 'prePrepare', member, view, sequence: stable + 1 + i, digest });
     });

@@ -40,7 +40,7 @@ export class AppendEntries {
     const { previousIndex, previousTerm, entries, round } = message;
 
     // 1. Reply false if term < currentTerm (§5.1).
-    if (this.rejectsTerm(from, message.term)) return;
+    if (this.rejectIfStaleTerm(from, message.term)) return;
     election.followLeader(from);
     // The log cannot be compared while a snapshot replaces it. A heartbeat that needs no comparison still gets its reply, which tells
     // the leader that this member is alive.
@@ -81,7 +81,7 @@ export class AppendEntries {
    * whether it did. The reply makes the stale leader step down; with pre-vote and check-quorum, it might otherwise
    * never learn of the newer term (zoo rule R11).
    */
-  rejectsTerm(from: number, term: number): boolean {
+  rejectIfStaleTerm(from: number, term: number): boolean {
     const { context, election } = this.#options;
     if (term >= election.term) return false;
     const noHint = { round: 0, previousIndex: 0, hintTerm: 0, hintIndex: 0 };
@@ -119,7 +119,7 @@ export class AppendEntries {
 function dataDiffersError(): AssertionError {
   const message =
     'The leader has another entry where this member has a committed one, so their data differ. Either the members were restored ' +
-    'from different backups, or some from none. Then restore all of them from one file, with the same options. Or disks of other members have lost ' +
+    'from different backups, or some from none. Then restore all of them from one file, with the same options. Or the disks of other members have lost ' +
     'acknowledged writes, which may still be here. Then copy every data directory before you replace a member.';
   return Object.assign(new AssertionError(message), { code: 'DataDiffers' });
 }

@@ -50,7 +50,7 @@ export class Configurations extends Archived {
   }
 
   /** Returns the committed configuration and all later ones, each of which may still be committed. */
-  since(commitIndex: number): readonly Configuration[] {
+  configurationsSince(commitIndex: number): readonly Configuration[] {
     const base = this.#entries.findLastIndex(({ index }) => index <= commitIndex);
     return this.#entries.slice(base).map(({ configuration }) => configuration);
   }

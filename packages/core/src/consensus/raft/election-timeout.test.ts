@@ -38,7 +38,7 @@ describe('an election timeout', () => {
 describe('a member whose election timeout has run out', () => {
   it('requests pre-votes first, or increments its term immediately (§5.2) if pre-vote is off', () => {
     const timeOut = (member: RaftBench): [boolean | undefined, string, number] => {
-      const [request] = sendEffects(member.pass(ELECTION_US), 'requestVote', 2);
+      const [request] = sendEffects(member.advanceClock(ELECTION_US), 'requestVote', 2);
       return [request?.message.preVote, member.role, member.term];
     };
     expect(timeOut(new RaftBench())).toEqual([true, 'precandidate', 0]);
@@ -50,7 +50,7 @@ describe('a member that has just registered its data directory', () => {
   const register = (options: { readonly term?: number; readonly leaseReads?: boolean } = {}): RaftBench => {
     const member = new RaftBench({ registered: false, directories: new Map(), ...options });
     for (const peer of [2, 3]) member.receive(peer, { type: 'registered', directory: directoryOf(1) });
-    member.pass(HEARTBEAT_US);
+    member.advanceClock(HEARTBEAT_US);
     member.persisted();
     return member;
   };
@@ -58,18 +58,18 @@ describe('a member that has just registered its data directory', () => {
   it('campaigns within a heartbeat interval if there has never been a leader, and otherwise waits for one', () => {
     const first = register();
     expect(first.role).toBe('follower');
-    first.pass(HEARTBEAT_US);
+    first.advanceClock(HEARTBEAT_US);
     expect(first.role).toBe('precandidate');
     const later = register({ term: 3 });
-    later.pass(HEARTBEAT_US);
+    later.advanceClock(HEARTBEAT_US);
     expect(later.role).toBe('follower');
   });
 
   it('waits a full election timeout if leases are on, because members that just started do not vote', () => {
     const member = register({ leaseReads: true });
-    member.pass(HEARTBEAT_US);
+    member.advanceClock(HEARTBEAT_US);
     expect(member.role).toBe('follower');
-    member.pass(ELECTION_US);
+    member.advanceClock(ELECTION_US);
     expect(member.role).toBe('precandidate');
   });
 });

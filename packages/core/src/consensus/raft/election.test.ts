@@ -116,7 +116,7 @@ describe('a restarted member', () => {
   it('leads without waiting if it is the only voter, unless another leader may hold a lease', () => {
     const roleAfterRestart = (options: RaftBenchOptions): string => {
       const member = new RaftBench({ log: [1, 1], ...options });
-      member.pass(0);
+      member.advanceClock(0);
       member.persisted();
       return member.role;
     };
@@ -140,7 +140,7 @@ describe('disruption', () => {
   });
 
   it('a RequestVote of a higher term deposes a leader only during a leadership transfer (R12, RI4)', () => {
-    const leader = new RaftBench().leadCommitted();
+    const leader = new RaftBench().leadAndCommit();
     leader.receive(3, voteRequest({ term: 9 }));
     expect(leader.role).toBe('leader');
     leader.receive(3, voteRequest({ term: 9, transfer: true }));
@@ -151,25 +151,25 @@ describe('disruption', () => {
     const newerMember = new RaftBench({ term: 7 });
     const [reply] = sendEffects(newerMember.append(2, { term: 3 }), 'conflict', 2);
     expect(reply?.message.term).toBe(7);
-    const leader = new RaftBench().leadCommitted();
+    const leader = new RaftBench().leadAndCommit();
     if (reply !== undefined) leader.receive(2, reply.message);
     expect(leader.status()).toMatchObject({ role: 'follower', term: 7 });
   });
 
   it('a leader that does not hear from a majority for an election timeout steps down (R11, RI5)', () => {
-    const leader = new RaftBench({ members: 5 }).leadCommitted();
-    leader.pass(ELECTION_US);
+    const leader = new RaftBench({ members: 5 }).leadAndCommit();
+    leader.advanceClock(ELECTION_US);
     leader.appended(2);
     leader.appended(3);
-    leader.pass(ELECTION_US);
+    leader.advanceClock(ELECTION_US);
     expect(leader.role).toBe('leader');
     leader.appended(2);
-    leader.pass(ELECTION_US);
+    leader.advanceClock(ELECTION_US);
     expect(leader.role).not.toBe('leader');
   });
 
   it('leadership transfer waits until the target has every entry, and blocks appends (R22, RI19)', () => {
-    const leader = new RaftBench().leadCommitted();
+    const leader = new RaftBench().leadAndCommit();
     leader.propose(1);
     leader.persisted();
     leader.step({ type: 'control', command: { type: 'transferLeadership', to: 2 } });
@@ -182,7 +182,7 @@ describe('disruption', () => {
     // The target never campaigned, so the leader continues after a timeout.
     for (let i = 0; i < 2; i++) {
       leader.appended(2);
-      leader.pass(ELECTION_US);
+      leader.advanceClock(ELECTION_US);
     }
     expect(leader.status()).toMatchObject({ role: 'leader', lastIndex: 3 });
   });

@@ -2,7 +2,7 @@ import { assert } from '../../base/assert.ts';
 import { type Archive, Archived, bool, oneOf, sortedMap, varint, varintOr } from '../codecs.ts';
 import type { Mark, Role } from '../replica.ts';
 import type { ReplicaContext } from '../replica-context.ts';
-import { randomElectionTimeoutUs, randomEarlyCampaignDelayUs } from '../timing.ts';
+import { randomEarlyCampaignDelayUs, randomElectionTimeoutUs } from '../timing.ts';
 import type { Membership } from './membership.ts';
 import type { MessageOf, RaftMessage } from './message.ts';
 import type { RaftLog } from './raft-log.ts';
@@ -89,7 +89,7 @@ export class Election extends Archived {
     this.#startedUs = this.#context.nowUs;
     this.#resetDeadline();
     // The only voter need not wait, because there can be no other leader.
-    const isOnlyVoter = this.#membership.electorate.agrees('elect', (member) => member === this.#context.member);
+    const isOnlyVoter = this.#membership.electorate.hasQuorum('elect', (member) => member === this.#context.member);
     if (isOnlyVoter && !this.#leaseReads) this.#deadlineUs = this.#startedUs;
   }
 
@@ -230,7 +230,7 @@ export class Election extends Archived {
     if (!this.#rules.asksFirst()) return this.#startElection(false);
     this.#role = 'precandidate';
     this.#setLeader(0);
-    this.#votes.begin();
+    this.#votes.reset();
     this.#votes.count(this.#context.member, true);
     if (this.#isElected()) return this.#startElection(false);
     this.#requestVotes(this.#term + 1, true, false, 0);
@@ -244,8 +244,8 @@ export class Election extends Archived {
     this.#term++;
     this.#votedFor = this.#context.member;
     const mark = this.#context.persist({ type: 'vote', term: this.#term, votedFor: this.#votedFor });
-    this.#votes.begin();
-    this.#votes.awaitOwn(mark);
+    this.#votes.reset();
+    this.#votes.awaitOwnVote(mark);
     this.#requestVotes(this.#term, false, transfer, mark);
   }
 
@@ -283,7 +283,7 @@ export class Election extends Archived {
   }
 
   #isElected(): boolean {
-    return this.#membership.electorate.agrees('elect', (member) => this.#votes.isGrantedBy(member));
+    return this.#membership.electorate.hasQuorum('elect', (member) => this.#votes.isGrantedBy(member));
   }
 
   /** "If votes received from majority of servers: become leader." */
@@ -327,12 +327,12 @@ class Votes extends Archived {
    */
   #ownVoteMark: Mark = 0;
 
-  begin(): void {
+  reset(): void {
     this.#granted = new Map();
     this.#ownVoteMark = 0;
   }
 
-  awaitOwn(mark: Mark): void {
+  awaitOwnVote(mark: Mark): void {
     this.#ownVoteMark = mark;
   }
 

@@ -117,7 +117,7 @@ export class Leadership extends Archived implements ReadLeader {
    * Appends a no-op (§8). Once it is committed, so are the entries of earlier terms, and the leader may serve reads. In
    * a new cluster, the initial configuration takes the place of the no-op.
    */
-  begin(): void {
+  start(): void {
     this.#quorumDeadlineUs = this.#context.nowUs + this.#context.timing.electionTimeoutUs;
     for (let index = this.#context.commitIndex + 1; index <= this.#log.lastIndex; index++) {
       this.#uncommittedBytes += this.#log.entryAt(index).command.length;
@@ -175,7 +175,8 @@ export class Leadership extends Archived implements ReadLeader {
   replicate(): void {
     const { nowUs, timing } = this.#context;
     const maxDelayUs = Math.ceil(timing.heartbeatUs / COMMIT_DELAY_DIVISOR);
-    const isCommitBroadcastDue = maxDelayUs === 0 || (this.#commitBroadcastDeadlineUs !== 0 && nowUs >= this.#commitBroadcastDeadlineUs);
+    const isCommitBroadcastDue =
+      maxDelayUs === 0 || (this.#commitBroadcastDeadlineUs !== 0 && nowUs >= this.#commitBroadcastDeadlineUs);
     let isCommitDelayed = false;
     for (const progress of this.#progress.values()) {
       while (progress.state !== 'snapshot' && progress.nextIndex <= this.#log.lastIndex) {
@@ -185,7 +186,8 @@ export class Leadership extends Archived implements ReadLeader {
       const hasNewRound = progress.sentRound < this.round;
       const hasNewCommit = progress.state === 'replicate' && progress.sentCommit < this.#context.commitIndex;
       if (hasNewRound) this.#sendAppend(progress, false);
-      else if (hasNewCommit && (isCommitBroadcastDue || progress.awaitsCommit)) this.#sendAppend(progress, false, NO_REPLY);
+      else if (hasNewCommit && (isCommitBroadcastDue || progress.awaitsCommit))
+        this.#sendAppend(progress, false, NO_REPLY);
       else if (hasNewCommit) isCommitDelayed = true;
     }
     if (!isCommitDelayed) this.#commitBroadcastDeadlineUs = 0;
@@ -198,7 +200,7 @@ export class Leadership extends Archived implements ReadLeader {
    * snapshots.
    */
   heartbeat(): void {
-    const suspectsLoss = [...this.#progress.values()].some(({ doubtRound }) => doubtRound > this.round);
+    const suspectsLoss = [...this.#progress.values()].some(({ lossCheckRound }) => lossCheckRound > this.round);
     if (this.#leaseUs > 0 || suspectsLoss) this.startRound();
     for (const progress of this.#progress.values()) {
       progress.probing = false;
@@ -268,7 +270,7 @@ export class Leadership extends Archived implements ReadLeader {
   /** "If successful: update nextIndex and matchIndex for follower" (§5.3). */
   onAppended(from: number, message: MessageOf<'appended'>): void {
     const progress = this.#recordResponse(from, message.round);
-    if (progress === undefined || message.round < progress.trustedRound) return;
+    if (progress === undefined || message.round < progress.minTrustedRound) return;
     assert(message.matchIndex <= this.#log.lastIndex, 'a follower acknowledges what it was sent');
     progress.onMatch(message.matchIndex);
     // A peer that was receiving a snapshot may have caught up far enough to continue from the log.
@@ -302,11 +304,11 @@ export class Leadership extends Archived implements ReadLeader {
   #detectLostEntries(progress: Progress, { round, previousIndex, hintIndex }: MessageOf<'conflict'>): boolean {
     // This reply was about an older term, not about an entry.
     if (previousIndex === 0) return false;
-    if (progress.isQuiet && progress.doubtRound === 0) progress.doubtRound = this.round + 1;
-    if (progress.doubtRound === 0 || round < progress.doubtRound) return false;
-    this.#context.put(lostEntriesWarning(progress, Math.min(hintIndex, previousIndex)));
+    if (progress.isQuiet && progress.lossCheckRound === 0) progress.lossCheckRound = this.round + 1;
+    if (progress.lossCheckRound === 0 || round < progress.lossCheckRound) return false;
+    this.#context.emit(lostEntriesWarning(progress, Math.min(hintIndex, previousIndex)));
     // The peer counts towards no majority until it has the entries again (SPEC.md, "Lost confirmations").
-    progress.forget();
+    progress.resetMatchIndex();
     return true;
   }
 
@@ -315,7 +317,7 @@ export class Leadership extends Archived implements ReadLeader {
     const progress = this.#progress.get(from);
     if (progress === undefined) return undefined;
     progress.active = true;
-    this.#sender.onHeard(from, this.#log.firstIndex);
+    this.#sender.onResponse(from, this.#log.firstIndex);
     progress.round = Math.max(progress.round, round);
     return progress;
   }
@@ -327,7 +329,7 @@ export class Leadership extends Archived implements ReadLeader {
    * = N."
    */
   advanceCommitIndex(): void {
-    const index = this.#membership.electorate.reached('commit', (member) => this.#getMatchIndex(member));
+    const index = this.#membership.electorate.getQuorumValue('commit', (member) => this.#getMatchIndex(member));
     if (index <= this.#context.commitIndex) return;
     if (!this.#rules.mayCommit(this.#log.termAt(index) ?? 0, this.#term)) return;
     for (let committed = this.#context.commitIndex + 1; committed <= index; committed++) {
@@ -335,7 +337,7 @@ export class Leadership extends Archived implements ReadLeader {
       this.#uncommittedBytes -= command.length;
       // An entry without an origin may change the membership, which every member should learn immediately.
       const waiting = origin === null ? this.#progress.keys() : [origin.member];
-      for (const peer of waiting) this.onClientOf(peer);
+      for (const peer of waiting) this.markAwaitingCommit(peer);
     }
     this.#options.commit(index);
   }
@@ -349,7 +351,7 @@ export class Leadership extends Archived implements ReadLeader {
   // ── confirming that this member still leads (§8; dissertation §6.2, §6.4) ─────────────────────────────────
 
   /** Records that a client of the peer is waiting for the commit index. */
-  onClientOf(peer: number): void {
+  markAwaitingCommit(peer: number): void {
     const progress = this.#progress.get(peer);
     if (progress !== undefined) progress.awaitsCommit = true;
   }
@@ -361,7 +363,7 @@ export class Leadership extends Archived implements ReadLeader {
 
   /** The newest round that a majority has acknowledged. */
   get confirmedRound(): number {
-    return this.#membership.electorate.reached('read', (member) =>
+    return this.#membership.electorate.getQuorumValue('read', (member) =>
       member === this.#context.member ? this.round : (this.#progress.get(member)?.round ?? 0),
     );
   }
@@ -396,7 +398,7 @@ export class Leadership extends Archived implements ReadLeader {
    */
   #checkQuorum(): void {
     this.#quorumDeadlineUs = this.#context.nowUs + this.#context.timing.electionTimeoutUs;
-    const hasQuorum = this.#membership.electorate.agrees(
+    const hasQuorum = this.#membership.electorate.hasQuorum(
       'lead',
       (member) => member === this.#context.member || this.#progress.get(member)?.active === true,
     );
@@ -409,7 +411,7 @@ export class Leadership extends Archived implements ReadLeader {
   changeMembership(id: number, changes: readonly MembershipChange[]): void {
     const { commitIndex } = this.#context;
     const mayChange = this.#rules.mayChangeMembership(this.#log.termAt(commitIndex) ?? 0, this.#term);
-    const next = this.#membership.next(changes, {
+    const next = this.#membership.planChange(changes, {
       mayChange: mayChange && this.#changeId === 0,
       isCaughtUp: (learner) => this.#rules.isCaughtUp(this.#getMatchIndex(learner), commitIndex, this.#log),
     });
@@ -420,7 +422,7 @@ export class Leadership extends Archived implements ReadLeader {
 
   /** Leaves a joint configuration once it is committed, even if an earlier leader appended it. */
   leaveJointConfiguration(): void {
-    if (this.#membership.mayLeaveJoint) this.#appendConfiguration(this.#membership.left());
+    if (this.#membership.mayLeaveJoint) this.#appendConfiguration(this.#membership.buildFinalConfiguration());
   }
 
   #appendConfiguration(configuration: Configuration): void {
@@ -430,11 +432,12 @@ export class Leadership extends Archived implements ReadLeader {
   /** Called when a membership change is complete. `previousCommitIndex` is the previous commit index. */
   onConfigurationCommitted(previousCommitIndex: number): void {
     if (this.#changeId !== 0) {
-      this.#context.put({ type: 'changed', id: this.#changeId, index: this.#membership.latestIndex });
+      this.#context.emit({ type: 'changed', id: this.#changeId, index: this.#membership.latestIndex });
       this.#changeId = 0;
     }
     // If this message is lost, the removed member asks its peers after its election timeout.
-    for (const peer of this.#membership.leftSince(previousCommitIndex)) this.#context.send(peer, { type: 'removed' });
+    for (const peer of this.#membership.removedSince(previousCommitIndex))
+      this.#context.send(peer, { type: 'removed' });
     if (!this.#membership.mayVote(this.#context.member)) this.#stepDownAsNonVoter();
   }
 
@@ -476,7 +479,10 @@ export class Leadership extends Archived implements ReadLeader {
 
   // ── snapshots (§7) ────────────────────────────────────────────────────────────────────────────────────────
 
-  #buildChunkMessage({ index, term: snapshotTerm, offset, data }: SnapshotRead, done: boolean): MessageOf<'snapshotChunk'> {
+  #buildChunkMessage(
+    { index, term: snapshotTerm, offset, data }: SnapshotRead,
+    done: boolean,
+  ): MessageOf<'snapshotChunk'> {
     return { type: 'snapshotChunk', term: this.#term, index, snapshotTerm, offset, data, done };
   }
 

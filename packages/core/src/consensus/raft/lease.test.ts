@@ -1,19 +1,19 @@
 import { describe, expect, it } from 'vitest';
-import { ELECTION_US, HEARTBEAT_US, effectsOfType, sendEffects } from '../bench.test-support.ts';
+import { ELECTION_US, effectsOfType, HEARTBEAT_US, sendEffects } from '../bench.test-support.ts';
 import { RaftBench } from './raft-bench.test-support.ts';
 
 /** Returns the leader of a three-member cluster, after member 2 has acknowledged its latest heartbeat round. */
 function leaderWithLease(): RaftBench {
-  const leader = new RaftBench({ leaseReads: true }).leadCommitted();
-  leader.pass(HEARTBEAT_US);
+  const leader = new RaftBench({ leaseReads: true }).leadAndCommit();
+  leader.advanceClock(HEARTBEAT_US);
   leader.appended(2);
   return leader;
 }
 
 describe('lease reads', () => {
   it('are off by default, so each read needs a heartbeat round', () => {
-    const leader = new RaftBench().leadCommitted();
-    leader.pass(HEARTBEAT_US);
+    const leader = new RaftBench().leadAndCommit();
+    leader.advanceClock(HEARTBEAT_US);
     leader.appended(2);
     expect(effectsOfType(leader.read(1), 'readReady')).toEqual([]);
   });
@@ -26,8 +26,8 @@ describe('lease reads', () => {
   });
 
   it('a lease expires 0.9 election timeouts after its heartbeat was sent, not acknowledged (R10, RI30)', () => {
-    const leader = new RaftBench({ leaseReads: true }).leadCommitted();
-    leader.pass(HEARTBEAT_US);
+    const leader = new RaftBench({ leaseReads: true }).leadAndCommit();
+    leader.advanceClock(HEARTBEAT_US);
     leader.nowUs += ELECTION_US * 0.9 - 1;
     leader.appended(2);
     expect(effectsOfType(leader.read(1), 'readReady')).toHaveLength(1);
@@ -41,9 +41,9 @@ describe('lease reads', () => {
     leader.step({ type: 'control', command: { type: 'transferLeadership', to: 2 } });
     expect(leader.sent('timeoutNow')).toHaveLength(1);
     expect(effectsOfType(leader.read(1), 'readReady')).toEqual([]);
-    leader.pass(ELECTION_US - 1);
+    leader.advanceClock(ELECTION_US - 1);
     leader.appended(2);
-    leader.pass(HEARTBEAT_US);
+    leader.advanceClock(HEARTBEAT_US);
     leader.appended(2);
     expect(effectsOfType(leader.read(2), 'readReady')).toEqual([]);
   });

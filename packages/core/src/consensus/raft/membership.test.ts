@@ -50,7 +50,7 @@ function persistAndAck(bench: RaftBench, ...peers: readonly number[]): void {
 
 /** Returns member 1 as the leader of three voters and the given learners. */
 function leaderWithLearners(...learners: readonly number[]): RaftBench {
-  const bench = new RaftBench().leadCommitted();
+  const bench = new RaftBench().leadAndCommit();
   learners.forEach((learner, i) => {
     change(bench, 100 + i, add(learner));
     persistAndAck(bench, 2, 3);
@@ -82,14 +82,14 @@ describe('a change of membership', () => {
   });
 
   it('begins only after the previous change is committed (RI24)', () => {
-    const leader = new RaftBench().leadCommitted();
+    const leader = new RaftBench().leadAndCommit();
     change(leader, 1, add(4));
     change(leader, 2, add(5));
     expect([outcome(leader, 1), outcome(leader, 2)]).toEqual(['under way', 'ChangeUnderWay']);
   });
 
   it('is rejected and appends nothing if it is invalid for the configuration', () => {
-    const leader = new RaftBench().leadCommitted();
+    const leader = new RaftBench().leadAndCommit();
     const { lastIndex } = leader;
     change(leader, 1, { type: 'promote', id: 9 });
     expect([outcome(leader, 1), leader.lastIndex]).toEqual(['InvalidChange', lastIndex]);
@@ -127,7 +127,7 @@ describe('a change of membership', () => {
   });
 
   it('does not promote a learner that has acknowledged nothing, however short the log', () => {
-    const leader = new RaftBench().leadCommitted();
+    const leader = new RaftBench().leadAndCommit();
     change(leader, 1, add(4));
     persistAndAck(leader, 2, 3);
     change(leader, 2, { type: 'promote', id: 4 });
@@ -210,7 +210,7 @@ describe('a change of membership', () => {
   });
 
   it('ends as Unknown if the leader steps down before it is complete', () => {
-    const leader = new RaftBench().leadCommitted();
+    const leader = new RaftBench().leadAndCommit();
     change(leader, 1, add(4));
     leader.append(2, { term: leader.term + 1 });
     expect(outcome(leader, 1)).toBe('Unknown');
@@ -260,7 +260,7 @@ describe('an initial member that restarts with a list of all current members', (
 
 describe('a leader that removes itself', () => {
   it('leads without counting itself until the change is committed, then hands over and stops (R16, RI27)', () => {
-    const leader = new RaftBench().leadCommitted();
+    const leader = new RaftBench().leadAndCommit();
     change(leader, 1, { type: 'remove', id: 1 });
     persistAndAck(leader, 2, 3);
     expect(leader.status().configuration.joint).toBe(false);
@@ -339,7 +339,7 @@ describe('a member that was removed', () => {
   });
 
   it('a reserved member ID has no vote, and belongs to the first directory that claims it (R26, RI29)', () => {
-    const leader = new RaftBench().leadCommitted();
+    const leader = new RaftBench().leadAndCommit();
     change(leader, 1, reserve(4));
     persistAndAck(leader, 2);
     expect([outcome(leader, 1), formatMembers(leader.status().configuration)]).toEqual(['changed', '1v 2v 3v 4']);

@@ -54,7 +54,7 @@ export class Membership extends Archived {
   }
 
   /** Whether this member joins a running cluster. */
-  get joins(): boolean {
+  get isJoining(): boolean {
     return this.#isJoining;
   }
 
@@ -73,7 +73,7 @@ export class Membership extends Archived {
     return this.#configurations.latestIndex;
   }
 
-  get founding(): BootstrapState {
+  get bootstrapState(): BootstrapState {
     if (this.latestIndex === 0) return 'none';
     return this.#configurations.hasCommitted(this.#context.commitIndex) ? 'committed' : 'tentative';
   }
@@ -83,7 +83,7 @@ export class Membership extends Archived {
   }
 
   /** The other initial members, if this member is an initial member. */
-  get firstPeers(): readonly number[] {
+  get initialPeers(): readonly number[] {
     return this.#initialPeers;
   }
 
@@ -102,7 +102,9 @@ export class Membership extends Archived {
    * dissertation §4.2.2).
    */
   mayStillVote(id: number): boolean {
-    return this.#configurations.since(this.#context.commitIndex).some((configuration) => mayVote(configuration, id));
+    return this.#configurations
+      .configurationsSince(this.#context.commitIndex)
+      .some((configuration) => mayVote(configuration, id));
   }
 
   has(id: number): boolean {
@@ -175,7 +177,7 @@ export class Membership extends Archived {
 
   /** Stops this member, because its ID is permanently bound to another directory (zoo rule R26). */
   stopAsReplaced(): void {
-    this.#context.put(stopAsReplacedEffect(this.#context.member, this.#directory));
+    this.#context.emit(stopAsReplacedEffect(this.#context.member, this.#directory));
   }
 
   // ── whose messages count (zoo rule R12, R26) ─────────────────────────────────────────────────────────────────
@@ -184,7 +186,7 @@ export class Membership extends Archived {
    * Classifies a sender. A removed member may not know of its removal yet, and at most one directory may use a member
    * ID.
    */
-  judge(from: number, directory: number): SenderStatus {
+  classifySender(from: number, directory: number): SenderStatus {
     if (this.#hasRemoved(from)) return 'removed';
     const boundDirectory = memberOf(this.latest, from)?.directory ?? 0;
     // The sender or another directory may still claim this ID. Until then the sender is ignored.
@@ -203,7 +205,9 @@ export class Membership extends Archived {
 
   /** Only a committed configuration can remove a member; the bootstrap list cannot. */
   #hasRemoved(id: number): boolean {
-    return this.founding === 'committed' && wasRemoved(this.#configurations.committed(this.#context.commitIndex), id);
+    return (
+      this.bootstrapState === 'committed' && wasRemoved(this.#configurations.committed(this.#context.commitIndex), id)
+    );
   }
 
   // ── changes, at the leader ────────────────────────────────────────────────────────────────────────────────────
@@ -214,7 +218,7 @@ export class Membership extends Archived {
   }
 
   /** Returns the members that have been removed since `index`. */
-  leftSince(index: number): readonly number[] {
+  removedSince(index: number): readonly number[] {
     const previous = this.#configurations.committed(index).members.map(({ id }) => id);
     return previous.filter((id) => id !== this.#context.member && !this.has(id));
   }
@@ -225,7 +229,7 @@ export class Membership extends Archived {
   }
 
   /** Returns the configuration to append, or the reason to reject the changes. */
-  next(
+  planChange(
     changes: readonly MembershipChange[],
     leader: { readonly mayChange: boolean; readonly isCaughtUp: (id: number) => boolean },
   ): Configuration | Rejection {
@@ -239,7 +243,7 @@ export class Membership extends Archived {
     }
   }
 
-  left(): Configuration {
+  buildFinalConfiguration(): Configuration {
     return leaveJoint(this.latest);
   }
 
@@ -267,7 +271,7 @@ export class Electorate {
     this.#scratch = this.#sets.map((set) => new Float64Array(set.length));
   }
 
-  agrees(purpose: QuorumPurpose, hasAgreed: (member: number) => boolean): boolean {
+  hasQuorum(purpose: QuorumPurpose, hasAgreed: (member: number) => boolean): boolean {
     return this.#sets.every((set) => {
       let agreeing = 0;
       for (const member of set) if (hasAgreed(member)) agreeing++;
@@ -280,7 +284,7 @@ export class Electorate {
   }
 
   /** Returns the highest value that a majority of every set has reached. */
-  reached(purpose: QuorumPurpose, valueOf: (member: number) => number): number {
+  getQuorumValue(purpose: QuorumPurpose, valueOf: (member: number) => number): number {
     let reached = Number.POSITIVE_INFINITY;
     for (const [i, set] of this.#sets.entries()) {
       const values = defined(this.#scratch[i], 'each set has its scratch');

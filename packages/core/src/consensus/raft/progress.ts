@@ -32,9 +32,9 @@ export class Progress extends Archived {
    * A reply to this round or a later one shows whether the peer has lost entries that it had acknowledged. 0 if the
    * leader suspects no loss.
    */
-  doubtRound = 0;
+  lossCheckRound = 0;
   /** Acknowledgements from rounds before this one are ignored, because the peer has since lost entries. */
-  trustedRound = 0;
+  minTrustedRound = 0;
   readonly #window = new Window();
 
   constructor(peer: number, nextIndex: number) {
@@ -55,10 +55,10 @@ export class Progress extends Archived {
 
   onMatch(matchIndex: number): void {
     this.#quietHeartbeats = 0;
-    this.doubtRound = 0;
+    this.lossCheckRound = 0;
     if (matchIndex > this.matchIndex) this.matchIndex = matchIndex;
     if (this.nextIndex <= this.matchIndex) this.nextIndex = this.matchIndex + 1;
-    this.#window.onConfirmed(this.matchIndex);
+    this.#window.onAcknowledged(this.matchIndex);
   }
 
   onHeartbeat(): void {
@@ -74,11 +74,11 @@ export class Progress extends Archived {
    * Resets `matchIndex`, because the peer has lost acknowledged entries. The leader then probes for the match point
    * again.
    */
-  forget(): void {
+  resetMatchIndex(): void {
     this.matchIndex = 0;
     this.#quietHeartbeats = 0;
-    this.trustedRound = this.doubtRound;
-    this.doubtRound = 0;
+    this.minTrustedRound = this.lossCheckRound;
+    this.lossCheckRound = 0;
   }
 
   become(state: Progress['state'], nextIndex: number): void {
@@ -101,8 +101,8 @@ export class Progress extends Archived {
     this.sentCommit = field(varint, this.sentCommit);
     this.awaitsCommit = field(bool, this.awaitsCommit);
     this.#quietHeartbeats = field(varint, this.#quietHeartbeats);
-    this.doubtRound = field(varint, this.doubtRound);
-    this.trustedRound = field(varint, this.trustedRound);
+    this.lossCheckRound = field(varint, this.lossCheckRound);
+    this.minTrustedRound = field(varint, this.minTrustedRound);
     this.#window.archive(field);
   }
 }

@@ -62,7 +62,7 @@ export class RaftBench extends Bench<RaftMessage> {
   /** Lets the election timeout expire, and delivers pre-votes from `preVoters`. */
   campaign(preVoters: readonly number[] = []): RaftEffect[] {
     const previousEffectCount = this.effects.length;
-    this.pass(ELECTION_US);
+    this.advanceClock(ELECTION_US);
     for (const voter of preVoters) this.vote(voter, true);
     return this.effects.slice(previousEffectCount);
   }
@@ -78,7 +78,7 @@ export class RaftBench extends Bench<RaftMessage> {
   }
 
   /** Becomes leader, and gets the whole log committed. */
-  leadCommitted(): this {
+  leadAndCommit(): this {
     this.lead().persisted();
     for (const peer of this.others) this.appended(peer);
     return this;

@@ -78,27 +78,27 @@ export class Raft extends Archived implements Replica<RaftMessage> {
     this.#clusterIdentity = new ClusterIdentity(context, {
       directory,
       configuration: () => this.#membership.latest,
-      bootstrapState: () => this.#membership.founding,
+      bootstrapState: () => this.#membership.bootstrapState,
       isBlank: () => this.#log.lastIndex === 0,
-      isInitialPeer: (peer) => this.#membership.firstPeers.includes(peer),
+      isInitialPeer: (peer) => this.#membership.initialPeers.includes(peer),
       onWaits: () => this.#membership.join(),
     });
     this.#registration = new Registration(context, {
       directory,
-      peers: () => this.#membership.firstPeers,
+      peers: () => this.#membership.initialPeers,
       reaches,
-      onRefused: () => this.#onRefused(),
+      onRejected: () => this.#onRefused(),
       onRegistered: () => this.#election.onRegistered(),
     });
     this.#admission = new Admission<ElectorateMessage>({
       context,
       clusterIdentity: this.#clusterIdentity,
       registration: this.#registration,
-      judge: (from, directory) => this.#membership.judge(from, directory),
+      classifySender: (from, directory) => this.#membership.classifySender(from, directory),
       leader: () => this.#election.leader,
       leaderTypes: ['append', 'snapshotChunk'],
       voterTypes: ['append', 'requestVote', 'snapshotChunk'],
-      handOver: 'timeoutNow',
+      transferType: 'timeoutNow',
     });
     this.#log = new RaftLog(context, () => this.#clusterIdentity.record());
     this.#membership = new Membership(context, options);
@@ -113,7 +113,7 @@ export class Raft extends Archived implements Replica<RaftMessage> {
       context,
       election: this.#election,
       mayInstall: (index) => rules.mayInstall(index, context.commitIndex),
-      messageOf: (reply) => ({ type: 'snapshotReply', term: this.#election.term, ...reply }),
+      buildReply: (reply) => ({ type: 'snapshotReply', term: this.#election.term, ...reply }),
     });
     const parts = { context, election: this.#election, log: this.#log, membership: this.#membership, rules };
     this.#appendEntries = new AppendEntries({
@@ -123,7 +123,7 @@ export class Raft extends Archived implements Replica<RaftMessage> {
       isInstalling: () => this.#snapshots.isInstalling,
     });
     const commitAsLeader = (index: number): void => {
-      this.#clusterIdentity.onLed();
+      this.#clusterIdentity.onCommittedAsLeader();
       this.#commit(index);
     };
     this.#leadershipOptions = { ...parts, commit: commitAsLeader, options };
@@ -141,7 +141,7 @@ export class Raft extends Archived implements Replica<RaftMessage> {
       case 'start':
         return this.#onStart(event);
       case 'needsSnapshot':
-        return this.#snapshots.need(event.minIndex);
+        return this.#snapshots.requireSnapshot(event.minIndex);
       case 'stateRestored':
         return this.#onStateRestored(event);
       case 'receive':
@@ -191,9 +191,13 @@ export class Raft extends Archived implements Replica<RaftMessage> {
   deadlineUs(): number {
     if (!this.#started) return Number.POSITIVE_INFINITY;
     const hasRemoteLeader = this.#election.leader !== 0 && this.#leadership === null;
-    const requestDeadlineUs = Math.min(this.#proposals.deadlineUs(hasRemoteLeader), this.#reads.deadlineUs(hasRemoteLeader));
-    if (this.#leadership !== null) return Math.min(requestDeadlineUs, this.#heartbeatDeadlineUs, this.#leadership.deadlineUs);
-    const registerUs = this.#registration.isAsking ? this.#heartbeatDeadlineUs : Number.POSITIVE_INFINITY;
+    const requestDeadlineUs = Math.min(
+      this.#proposals.deadlineUs(hasRemoteLeader),
+      this.#reads.deadlineUs(hasRemoteLeader),
+    );
+    if (this.#leadership !== null)
+      return Math.min(requestDeadlineUs, this.#heartbeatDeadlineUs, this.#leadership.deadlineUs);
+    const registerUs = this.#registration.isInProgress ? this.#heartbeatDeadlineUs : Number.POSITIVE_INFINITY;
     return Math.min(requestDeadlineUs, this.#election.deadlineUs, registerUs);
   }
 
@@ -226,7 +230,7 @@ export class Raft extends Archived implements Replica<RaftMessage> {
     this.#clusterIdentity.recover(recovered.directories);
     this.#election.recover(recovered.term, recovered.votedFor);
     const { goesOnAs } = this.#leadershipOptions.options;
-    if (goesOnAs !== undefined && isStateLost) this.#context.put(STOP_STATE_LOST);
+    if (goesOnAs !== undefined && isStateLost) this.#context.emit(STOP_STATE_LOST);
     else if (goesOnAs !== undefined) this.#forceNewCluster(goesOnAs);
     this.#heartbeatDeadlineUs = this.#context.nowUs;
     const knownCommitIndex = Math.min(recovered.chosenIndex ?? 0, this.#log.lastIndex);
@@ -268,7 +272,7 @@ export class Raft extends Archived implements Replica<RaftMessage> {
    * votes, so it does not vote until it has learned the membership from the log (zoo rule R26).
    */
   get #isBlank(): boolean {
-    return this.#membership.joins && this.#log.lastIndex === 0;
+    return this.#membership.isJoining && this.#log.lastIndex === 0;
   }
 
   #onMessage(from: number, message: ElectorateMessage, cluster: number | undefined): void {
@@ -292,7 +296,7 @@ export class Raft extends Archived implements Replica<RaftMessage> {
         return this.#leadership?.onSnapshotReply(from, message);
       case 'readIndex':
         if (this.#leadership === null) return;
-        this.#leadership.onClientOf(from);
+        this.#leadership.markAwaitingCommit(from);
         return this.#reads.onRequest(from, message);
       case 'needSnapshot':
         return this.#leadership?.onNeedSnapshot(from, message.minIndex);
@@ -332,9 +336,9 @@ export class Raft extends Archived implements Replica<RaftMessage> {
 
   #onElected(): void {
     this.#heartbeatDeadlineUs = this.#context.nowUs + this.#context.timing.heartbeatUs;
-    if (this.#membership.founding === 'none') this.#clusterIdentity.generate();
+    if (this.#membership.bootstrapState === 'none') this.#clusterIdentity.generate();
     this.#leadership = new Leadership(this.#leadershipOptions);
-    this.#leadership.begin();
+    this.#leadership.start();
   }
 
   #onDeposed(): void {
@@ -344,7 +348,7 @@ export class Raft extends Archived implements Replica<RaftMessage> {
 
   #onLeaderChanged(): void {
     this.#proposals.retransmitAll();
-    this.#reads.askAgain();
+    this.#reads.retransmitAll();
   }
 
   // ── the end of a batch: requests go to the leader, or the leader replicates them ─────────────────────────────
@@ -354,7 +358,7 @@ export class Raft extends Archived implements Replica<RaftMessage> {
     const leadership = this.#leadership;
     const { leader } = this.#election;
     this.#proposals.send(leader, leadership === null ? null : (proposal) => leadership.append(proposal));
-    this.#snapshots.askIfDue();
+    this.#snapshots.requestIfDue();
     if (leadership === null) return this.#reads.ask(leader);
     leadership.advanceCommitIndex();
     // The leader may have committed its own removal.
@@ -371,7 +375,7 @@ export class Raft extends Archived implements Replica<RaftMessage> {
     const previousCommitIndex = this.#context.commitIndex;
     for (let index = previousCommitIndex + 1; index <= commitIndex; index++) {
       const entry = this.#log.entryAt(index);
-      this.#context.put({ type: 'apply', entry, after: this.#log.markAt(index) });
+      this.#context.emit({ type: 'apply', entry, after: this.#log.markAt(index) });
       this.#proposals.onCommitted(entry);
     }
     this.#context.commitIndex = commitIndex;
@@ -381,7 +385,7 @@ export class Raft extends Archived implements Replica<RaftMessage> {
   #onConfigurationCommitted(previousCommitIndex: number): void {
     if (!this.#membership.isSettled) return;
     this.#leadership?.onConfigurationCommitted(previousCommitIndex);
-    if (this.#membership.isRemoved) this.#context.put(stopAsRemovedEffect(this.#context.member));
+    if (this.#membership.isRemoved) this.#context.emit(stopAsRemovedEffect(this.#context.member));
   }
 
   // ── snapshots (§7) ────────────────────────────────────────────────────────────────────────────────────────
@@ -391,7 +395,7 @@ export class Raft extends Archived implements Replica<RaftMessage> {
    * replaces the state (steps 2 to 5, and 8). `#onSnapshotInstalled` then replaces the log (steps 6 and 7).
    */
   #onSnapshotChunk(from: number, message: MessageOf<'snapshotChunk'>, cluster: number | undefined): void {
-    if (this.#appendEntries.rejectsTerm(from, message.term)) return;
+    if (this.#appendEntries.rejectIfStaleTerm(from, message.term)) return;
     this.#election.followLeader(from);
     this.#clusterIdentity.followSnapshot(cluster);
     this.#snapshots.onChunk(message);

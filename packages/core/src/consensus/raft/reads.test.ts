@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { ELECTION_US, entry, effectsOfType, PROPOSAL_US, sendEffects } from '../bench.test-support.ts';
+import { ELECTION_US, effectsOfType, entry, PROPOSAL_US, sendEffects } from '../bench.test-support.ts';
 import { RAFT_RULES, type RaftRules } from './index.ts';
 import { RaftBench } from './raft-bench.test-support.ts';
 
@@ -25,9 +25,9 @@ describe('a linearizable read', () => {
 
   it('is never answered by an isolated leader, and ends as NoLeader (R9, RI12)', () => {
     const isolatedLeader = (majority: RaftRules['majority']): RaftBench => {
-      const leader = new RaftBench({ rules: { majority } }).leadCommitted();
+      const leader = new RaftBench({ rules: { majority } }).leadAndCommit();
       leader.read(1);
-      for (let us = 0; us < PROPOSAL_US; us += ELECTION_US) leader.pass(ELECTION_US);
+      for (let us = 0; us < PROPOSAL_US; us += ELECTION_US) leader.advanceClock(ELECTION_US);
       return leader;
     };
     const leader = isolatedLeader(RAFT_RULES.majority);
@@ -41,7 +41,7 @@ describe('a linearizable read', () => {
     [4, 2],
     [5, 2],
   ])('needs a majority including the leader: %i members need %i heartbeat acks (R9, RI12)', (members, acks) => {
-    const leader = new RaftBench({ members }).leadCommitted();
+    const leader = new RaftBench({ members }).leadAndCommit();
     leader.read(1);
     for (let peer = 2; peer <= acks + 1; peer++) {
       expect(effectsOfType(leader.effects, 'readReady')).toEqual([]);
@@ -53,7 +53,7 @@ describe('a linearizable read', () => {
   });
 
   it('is not confirmed by replies to a round that began before it (R9, RI12)', () => {
-    const leader = new RaftBench().leadCommitted();
+    const leader = new RaftBench().leadAndCommit();
     leader.read(1);
     leader.read(2);
     leader.appended(2);
@@ -78,7 +78,7 @@ describe('a linearizable read', () => {
   });
 
   it('needs the same quorum confirmation when a follower requests it (R9, RI12)', () => {
-    const leader = new RaftBench().leadCommitted();
+    const leader = new RaftBench().leadAndCommit();
     leader.receive(3, { type: 'readIndex', boot: 6, batch: 9 });
     expect(leader.sent('readIndexReply')).toEqual([]);
     leader.appended(2);
@@ -91,15 +91,19 @@ describe('a proposal', () => {
     const follower = new RaftBench({ term: 1 });
     follower.append(2);
     expect(sendEffects(follower.propose(1), 'forward', 2)).toHaveLength(1);
-    expect(effectsOfType(follower.pass(PROPOSAL_US - 1), 'rejected')).toEqual([]);
-    expect(effectsOfType(follower.pass(1), 'rejected')).toEqual([{ type: 'rejected', id: 1, reason: 'Unknown' }]);
+    expect(effectsOfType(follower.advanceClock(PROPOSAL_US - 1), 'rejected')).toEqual([]);
+    expect(effectsOfType(follower.advanceClock(1), 'rejected')).toEqual([
+      { type: 'rejected', id: 1, reason: 'Unknown' },
+    ]);
   });
 
   it('ends as Unknown if it is in the log of a deposed leader (R21, R23, RI13)', () => {
-    const leader = new RaftBench().leadCommitted();
+    const leader = new RaftBench().leadAndCommit();
     leader.propose(1);
     leader.append(2, { term: leader.term + 1 });
-    expect(effectsOfType(leader.pass(PROPOSAL_US), 'rejected')).toEqual([{ type: 'rejected', id: 1, reason: 'Unknown' }]);
+    expect(effectsOfType(leader.advanceClock(PROPOSAL_US), 'rejected')).toEqual([
+      { type: 'rejected', id: 1, reason: 'Unknown' },
+    ]);
   });
 
   it('ends as Unknown if it is committed but cannot be applied because the disk does not write (R23, RI13)', () => {
@@ -111,17 +115,21 @@ describe('a proposal', () => {
       follower.append(2, { entries: [{ ...entry(1, 1, 'command 1'), origin }], commitIndex: 1 });
       return follower;
     };
-    expect(effectsOfType(followerWithCommit().pass(PROPOSAL_US), 'rejected')).toEqual([{ type: 'rejected', id: 1, reason: 'Unknown' }]);
+    expect(effectsOfType(followerWithCommit().advanceClock(PROPOSAL_US), 'rejected')).toEqual([
+      { type: 'rejected', id: 1, reason: 'Unknown' },
+    ]);
     const healthyFollower = followerWithCommit();
     healthyFollower.persisted();
     healthyFollower.step({ type: 'applied', index: 1 });
-    expect(effectsOfType(healthyFollower.pass(PROPOSAL_US), 'rejected')).toEqual([]);
+    expect(effectsOfType(healthyFollower.advanceClock(PROPOSAL_US), 'rejected')).toEqual([]);
   });
 
   it('ends as NoLeader if it was never sent, so that the client knows it did not happen (R23, RI13)', () => {
     const isolatedMember = new RaftBench();
     expect(isolatedMember.propose(1)).toEqual([]);
-    expect(effectsOfType(isolatedMember.pass(PROPOSAL_US), 'rejected')).toEqual([{ type: 'rejected', id: 1, reason: 'NoLeader' }]);
+    expect(effectsOfType(isolatedMember.advanceClock(PROPOSAL_US), 'rejected')).toEqual([
+      { type: 'rejected', id: 1, reason: 'NoLeader' },
+    ]);
     expect(isolatedMember.sent('forward')).toEqual([]);
   });
 

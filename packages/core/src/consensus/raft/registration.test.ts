@@ -1,6 +1,13 @@
 import { describe, expect, it } from 'vitest';
 import { QUICK, SimulatedCluster } from '../../verification/index.ts';
-import { directoryOf, ELECTION_US, HEARTBEAT_US, effectsOfType, persistEffects, sendEffects } from '../bench.test-support.ts';
+import {
+  directoryOf,
+  ELECTION_US,
+  effectsOfType,
+  HEARTBEAT_US,
+  persistEffects,
+  sendEffects,
+} from '../bench.test-support.ts';
 import { RaftBench } from './raft-bench.test-support.ts';
 
 const NO_BINDINGS = new Map<number, number>();
@@ -8,17 +15,19 @@ const NO_BINDINGS = new Map<number, number>();
 describe('a member with a new data directory', () => {
   it('sends only registration requests until enough peers have durably bound the directory (R26, RI20)', () => {
     const newMember = new RaftBench({ registered: false, directories: NO_BINDINGS });
-    for (let i = 0; i < 50; i++) newMember.pass(HEARTBEAT_US);
-    expect(new Set(effectsOfType(newMember.effects, 'send').map((send) => send.message.type))).toEqual(new Set(['register']));
+    for (let i = 0; i < 50; i++) newMember.advanceClock(HEARTBEAT_US);
+    expect(new Set(effectsOfType(newMember.effects, 'send').map((send) => send.message.type))).toEqual(
+      new Set(['register']),
+    );
     expect(newMember.status()).toMatchObject({ role: 'follower', term: 0 });
     const request = { type: 'requestVote', term: 5, preVote: false, transfer: false } as const;
     expect(newMember.receive(2, { ...request, lastLogIndex: 9, lastLogTerm: 4 })).toEqual([]);
 
     newMember.receive(2, { type: 'registered', directory: directoryOf(1) });
-    newMember.pass(HEARTBEAT_US);
+    newMember.advanceClock(HEARTBEAT_US);
     expect(persistEffects(newMember.effects, 'registered')).toEqual([]);
     newMember.receive(3, { type: 'registered', directory: directoryOf(1) });
-    newMember.pass(HEARTBEAT_US);
+    newMember.advanceClock(HEARTBEAT_US);
     expect(persistEffects(newMember.effects, 'registered')).toHaveLength(1);
     newMember.campaign();
     expect(newMember.role).toBe('follower');
@@ -43,19 +52,21 @@ describe('a member with a new data directory', () => {
       reaches: (peer) => connectedPeers.includes(peer),
     });
     const countRegistrations = (): number => persistEffects(newMember.effects, 'registered').length;
-    newMember.pass(HEARTBEAT_US);
+    newMember.advanceClock(HEARTBEAT_US);
     for (const peer of [2, 3, 4]) newMember.receive(peer, { type: 'registered', directory: directoryOf(1) });
-    newMember.pass(10 * ELECTION_US);
+    newMember.advanceClock(10 * ELECTION_US);
     expect(countRegistrations(), 'it reaches member 5').toBe(0);
     connectedPeers = [];
-    newMember.pass(HEARTBEAT_US);
+    newMember.advanceClock(HEARTBEAT_US);
     expect(countRegistrations()).toBe(1);
 
     const inGracePeriod = new RaftBench({ members: 5, registered: false, directories: NO_BINDINGS });
     for (const peer of [2, 3, 4]) inGracePeriod.receive(peer, { type: 'registered', directory: directoryOf(1) });
-    inGracePeriod.pass(ELECTION_US);
+    inGracePeriod.advanceClock(ELECTION_US);
     expect(persistEffects(inGracePeriod.effects, 'registered'), 'member 5 may still start').toEqual([]);
-    expect(persistEffects(inGracePeriod.receive(5, { type: 'registered', directory: directoryOf(1) }), 'registered')).toHaveLength(1);
+    expect(
+      persistEffects(inGracePeriod.receive(5, { type: 'registered', directory: directoryOf(1) }), 'registered'),
+    ).toHaveLength(1);
   });
 
   it('registers immediately with a member that has just started, but only once', () => {
@@ -81,11 +92,16 @@ describe('a member with a new data directory', () => {
     const voter = new RaftBench({ term: 4 });
     const fields = { term: 5, preVote: false, transfer: false, lastLogIndex: 9, lastLogTerm: 4 };
     const request = { type: 'requestVote', ...fields } as const;
-    const requestVoteFrom = (directory: number) => voter.step({ type: 'receive', from: 2, directory, message: request });
-    expect(effectsOfType(requestVoteFrom(999), 'send').map((send) => send.message)).toEqual([{ type: 'refused', directory: 999 }]);
+    const requestVoteFrom = (directory: number) =>
+      voter.step({ type: 'receive', from: 2, directory, message: request });
+    expect(effectsOfType(requestVoteFrom(999), 'send').map((send) => send.message)).toEqual([
+      { type: 'refused', directory: 999 },
+    ]);
     expect(voter.term).toBe(4);
     const rejection = { type: 'refused', directory: directoryOf(1) } as const;
-    expect(voter.step({ type: 'receive', from: 2, directory: 999, message: rejection }), 'no endless replies').toEqual([]);
+    expect(voter.step({ type: 'receive', from: 2, directory: 999, message: rejection }), 'no endless replies').toEqual(
+      [],
+    );
     const joining = new RaftBench({ members: 0 });
     expect(effectsOfType(joining.receive(2, rejection), 'stop').map(({ code }) => code)).toEqual(['DirectoryReplaced']);
     expect(sendEffects(requestVoteFrom(directoryOf(2)), 'voteReply')[0]?.message.granted).toBe(true);
@@ -96,7 +112,9 @@ describe('a member with a new data directory', () => {
     const request = { type: 'requestVote', term: 5, preVote: false, transfer: false } as const;
     expect(leader.receive(2, { ...request, lastLogIndex: 9, lastLogTerm: 4 })).toEqual([]);
     leader.receive(2, { type: 'register' });
-    expect(sendEffects(leader.receive(2, { ...request, lastLogIndex: 9, lastLogTerm: 4 }), 'voteReply')).toHaveLength(1);
+    expect(sendEffects(leader.receive(2, { ...request, lastLogIndex: 9, lastLogTerm: 4 }), 'voteReply')).toHaveLength(
+      1,
+    );
   });
 
   it('grants no vote if it joins without a log, because it may be a wiped initial member (R26, RI20)', () => {
@@ -117,11 +135,11 @@ describe('a member with a new data directory', () => {
 
   it('ignores late replies that are addressed to its previous directory (R26, RI20)', () => {
     const newMember = new RaftBench({ registered: false, directories: NO_BINDINGS });
-    newMember.pass(HEARTBEAT_US);
+    newMember.advanceClock(HEARTBEAT_US);
     expect(newMember.receive(2, { type: 'refused', directory: 999 })).toEqual([]);
     newMember.receive(2, { type: 'registered', directory: 999 });
     newMember.receive(3, { type: 'registered', directory: 999 });
-    newMember.pass(HEARTBEAT_US);
+    newMember.advanceClock(HEARTBEAT_US);
     expect(persistEffects(newMember.effects, 'registered')).toEqual([]);
   });
 
@@ -130,10 +148,10 @@ describe('a member with a new data directory', () => {
     (members) => {
       const newMember = new RaftBench({ members, registered: false, directories: NO_BINDINGS });
       let ackCount = 0;
-      newMember.pass(HEARTBEAT_US);
+      newMember.advanceClock(HEARTBEAT_US);
       while (persistEffects(newMember.effects, 'registered').length === 0) {
         newMember.receive(++ackCount + 1, { type: 'registered', directory: directoryOf(1) });
-        newMember.pass(HEARTBEAT_US);
+        newMember.advanceClock(HEARTBEAT_US);
       }
       expect(ackCount).toBeLessThanOrEqual(members - 1);
       // Each peer binds only one of the two directories, unless it was wiped in between. At most a minority of the

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { entry, HEARTBEAT_US, effectsOfType, persistEffects, sendEffects } from '../bench.test-support.ts';
+import { effectsOfType, entry, HEARTBEAT_US, persistEffects, sendEffects } from '../bench.test-support.ts';
 import { ReplicaContext } from '../replica-context.ts';
 import { DEFAULT_TIMING } from '../timing.ts';
 import { RAFT_RULES, type RaftRules } from './index.ts';
@@ -61,8 +61,8 @@ describe('a new commit index', () => {
     sendEffects(effects, 'append', to).map(({ message }) => (message as MessageOf<'append'>).commitIndex);
 
   it('is sent immediately to a peer with a waiting client, and to others with the next entry or after a delay', () => {
-    const leader = new RaftBench().leadCommitted();
-    leader.pass(HEARTBEAT_US);
+    const leader = new RaftBench().leadAndCommit();
+    leader.advanceClock(HEARTBEAT_US);
     const origin = { member: 2, boot: 1, sequence: 1, acknowledgedThrough: 0 };
     leader.receive(2, { type: 'forward', proposals: [{ origin, command: new Uint8Array(1) }] });
     leader.persisted();
@@ -75,14 +75,18 @@ describe('a new commit index', () => {
     expect(sentCommitIndexes(leader.propose(1), 3)).toEqual([2]);
     leader.persisted();
     const localCommitEffects = leader.appended(2);
-    expect([leader.commitIndex, sentCommitIndexes(localCommitEffects, 2), sentCommitIndexes(localCommitEffects, 3)]).toEqual([3, [], []]);
-    const delayedEffects = leader.pass(HEARTBEAT_US / 20);
+    expect([
+      leader.commitIndex,
+      sentCommitIndexes(localCommitEffects, 2),
+      sentCommitIndexes(localCommitEffects, 3),
+    ]).toEqual([3, [], []]);
+    const delayedEffects = leader.advanceClock(HEARTBEAT_US / 20);
     expect([sentCommitIndexes(delayedEffects, 2), sentCommitIndexes(delayedEffects, 3)]).toEqual([[3], [3]]);
   });
 
   it('is sent immediately to a peer that requests a read index', () => {
-    const leader = new RaftBench({ leaseReads: true }).leadCommitted();
-    leader.pass(HEARTBEAT_US);
+    const leader = new RaftBench({ leaseReads: true }).leadAndCommit();
+    leader.advanceClock(HEARTBEAT_US);
     leader.appended(2);
     leader.propose(1);
     leader.persisted();
@@ -180,7 +184,7 @@ describe('a follower', () => {
 
 describe('a leader', () => {
   it('ignores a stale conflict reply (R7, RI10)', () => {
-    const leader = new RaftBench({ log: [1, 1, 1] }).leadCommitted();
+    const leader = new RaftBench({ log: [1, 1, 1] }).leadAndCommit();
     expect(sendEffects(leader.propose(1), 'append', 2)[0]?.message).toMatchObject({ previousIndex: 4 });
     // The entry is in flight, so the leader does not retransmit it and pipelines the next one.
     const staleReply = { round: 0, previousIndex: 3, hintTerm: 0, hintIndex: 1 };
@@ -190,7 +194,7 @@ describe('a leader', () => {
   });
 
   it('ignores a stale acknowledgement of a lower index (R7, RI10)', () => {
-    const leader = new RaftBench().leadCommitted();
+    const leader = new RaftBench().leadAndCommit();
     leader.propose(1);
     leader.appended(2, 2);
     leader.appended(2, 1);
@@ -218,7 +222,7 @@ describe('a leader', () => {
   });
 
   it('warns about a follower that lost acknowledged entries, and resends them (RI34)', () => {
-    const leader = new RaftBench({ members: 5, log: [1, 1, 1, 1] }).leadCommitted();
+    const leader = new RaftBench({ members: 5, log: [1, 1, 1, 1] }).leadAndCommit();
     leader.propose(1);
     leader.persisted();
     leader.appended(2, 6);
@@ -227,10 +231,10 @@ describe('a leader', () => {
       return leader.receive(2, { type: 'conflict', term: 2, round, previousIndex, hintTerm: 0, hintIndex: 4 });
     };
     for (let beats = 0; beats < 10; beats++) {
-      leader.pass(HEARTBEAT_US);
+      leader.advanceClock(HEARTBEAT_US);
       expect(effectsOfType(deliverRejection(), 'warning')).toEqual([]);
     }
-    leader.pass(HEARTBEAT_US);
+    leader.advanceClock(HEARTBEAT_US);
     const effects = deliverRejection();
     expect(effectsOfType(effects, 'warning')).toMatchObject([{ code: 'LostEntries', member: 2 }]);
     expect(sendEffects(effects, 'append', 2)[0]?.message).toMatchObject({ previousIndex: 3, previousTerm: 1 });
@@ -243,12 +247,12 @@ describe('a leader', () => {
   });
 
   it('does not mistake duplicated stale rejections for lost entries (R7, RI34)', () => {
-    const leader = new RaftBench({ log: [1, 1, 1, 1] }).leadCommitted();
+    const leader = new RaftBench({ log: [1, 1, 1, 1] }).leadAndCommit();
     const { round } = leader.sent('append', 2).at(-1) as MessageOf<'append'>;
     for (let times = 0; times < 20; times++) {
       const staleReply = { type: 'conflict', term: 2, round, previousIndex: 4, hintTerm: 0, hintIndex: 1 } as const;
       leader.receive(2, staleReply);
-      leader.pass(HEARTBEAT_US);
+      leader.advanceClock(HEARTBEAT_US);
     }
     expect(effectsOfType(leader.effects, 'warning')).toEqual([]);
     expect(leader.sent('append', 2).at(-1)).toMatchObject({ previousIndex: 5 });
@@ -263,7 +267,7 @@ describe('a leader', () => {
     const conflict = { round: 0, previousIndex: 3, hintTerm: 0, hintIndex: 1 };
     const effects = leader.receive(3, { type: 'conflict', term: leader.term, ...conflict });
     expect(effectsOfType(effects, 'readSnapshot')).toMatchObject([{ to: 3, index: 0, offset: 0 }]);
-    const heartbeats = sendEffects(leader.pass(100_000), 'append', 3);
+    const heartbeats = sendEffects(leader.advanceClock(100_000), 'append', 3);
     expect(heartbeats.map(({ message }) => [message.previousIndex, message.entries.length])).toEqual([[0, 0]]);
   });
 });

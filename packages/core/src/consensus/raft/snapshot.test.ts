@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { equalBytes, utf8 } from '../../base/bytes.ts';
 import { draw, scaled } from '../../base/random.ts';
-import { directoryOf, ELECTION_US, entry, HEARTBEAT_US, effectsOfType, sendEffects } from '../bench.test-support.ts';
+import { directoryOf, ELECTION_US, effectsOfType, entry, HEARTBEAT_US, sendEffects } from '../bench.test-support.ts';
 import type { SnapshotTransferOptions } from '../snapshot-transfer.ts';
 import { RaftBench, type RaftEffect } from './raft-bench.test-support.ts';
 
@@ -26,7 +26,10 @@ describe('a snapshot received from the leader', () => {
     expect(effectsOfType(first, 'storeSnapshot')).toMatchObject([{ index: 9, term: 2, offset: 0, done: false }]);
     expect(sendEffects(first, 'snapshotReply')).toEqual([]);
     const afterFirstChunk = follower.step({ ...stored, nextOffset: 2 });
-    expect(sendEffects(afterFirstChunk, 'snapshotReply', 2)[0]?.message).toMatchObject({ nextOffset: 2, installed: false });
+    expect(sendEffects(afterFirstChunk, 'snapshotReply', 2)[0]?.message).toMatchObject({
+      nextOffset: 2,
+      installed: false,
+    });
     expect(effectsOfType(afterFirstChunk, 'installSnapshot')).toEqual([]);
     follower.receive(2, { ...chunk, offset: 2, data: utf8('c'), done: true });
     const afterLastChunk = follower.step({ ...stored, nextOffset: 3, whole: true });
@@ -53,7 +56,14 @@ describe('a snapshot received from the leader', () => {
     const lateEffects = follower.step({ ...stored, index: 3, term: 1, nextOffset: 1, whole: true });
     expect(effectsOfType(lateEffects, 'installSnapshot')).toEqual([]);
     expect(sendEffects(lateEffects, 'snapshotReply', 2)[0]?.message).toMatchObject({ index: 3, installed: true });
-    const duplicateEffects = follower.receive(2, { ...chunk, index: 3, snapshotTerm: 1, offset: 0, data: utf8('a'), done: true });
+    const duplicateEffects = follower.receive(2, {
+      ...chunk,
+      index: 3,
+      snapshotTerm: 1,
+      offset: 0,
+      data: utf8('a'),
+      done: true,
+    });
     expect(effectsOfType(duplicateEffects, 'storeSnapshot')).toEqual([]);
     expect(sendEffects(duplicateEffects, 'snapshotReply', 2)[0]?.message).toMatchObject({ index: 3, installed: true });
     expect(follower.lastIndex).toBe(3);
@@ -146,7 +156,10 @@ describe('a leader that sends a snapshot', () => {
     leader.propose(1);
     const installed = reply(0, true);
     expect(effectsOfType(installed, 'closeSnapshot')).toEqual([{ type: 'closeSnapshot', to: 3 }]);
-    expect(sendEffects(installed, 'append', 3)[0]?.message).toMatchObject({ previousIndex: 4, entries: [{ index: 5 }] });
+    expect(sendEffects(installed, 'append', 3)[0]?.message).toMatchObject({
+      previousIndex: 4,
+      entries: [{ index: 5 }],
+    });
   });
 
   it("resends from the peer's offset once after a gap, and again when the transfer stalls (R18, RI31)", () => {
@@ -158,8 +171,8 @@ describe('a leader that sends a snapshot', () => {
       [4, 6],
     ]);
     expect(requestedChunks(reply(2))).toEqual([]);
-    expect(requestedChunks(leader.pass(STALLED_US - 1))).toEqual([]);
-    expect(requestedChunks(leader.pass(HEARTBEAT_US))).toEqual([
+    expect(requestedChunks(leader.advanceClock(STALLED_US - 1))).toEqual([]);
+    expect(requestedChunks(leader.advanceClock(HEARTBEAT_US))).toEqual([
       [4, 2],
       [4, 4],
       [4, 6],
@@ -182,7 +195,7 @@ describe('a leader that sends a snapshot', () => {
     reply(6);
     // The peer lost everything, then received a late first chunk and continues after it.
     expect(requestedChunks(reply(2))).toEqual([]);
-    expect(requestedChunks(leader.pass(STALLED_US + HEARTBEAT_US))).toEqual([
+    expect(requestedChunks(leader.advanceClock(STALLED_US + HEARTBEAT_US))).toEqual([
       [4, 2],
       [4, 4],
       [4, 6],
@@ -200,7 +213,7 @@ describe('a leader that sends a snapshot', () => {
     ]);
     expect(requestedChunks(reply(8))).toEqual([]);
     expect(sendEffects(read(2, 4), 'snapshotChunk', 3)).toEqual([]);
-    expect(requestedChunks(leader.pass(0))).toEqual([]);
+    expect(requestedChunks(leader.advanceClock(0))).toEqual([]);
   });
 
   it('ignores replies about another snapshot, or beyond the end of this one (R18, RI31)', () => {
@@ -213,7 +226,7 @@ describe('a leader that sends a snapshot', () => {
   it('sends the last chunk again if everything is acknowledged but not installed (R18, RI31)', () => {
     const { leader, reply } = startSending();
     reply(10);
-    expect(requestedChunks(leader.pass(STALLED_US))).toEqual([[4, 8]]);
+    expect(requestedChunks(leader.advanceClock(STALLED_US))).toEqual([[4, 8]]);
   });
 
   it('continues the transfer when there is a newer snapshot, and keeps the entries after the one being sent (R18, RI32)', () => {
@@ -277,7 +290,7 @@ describe('a saved member', () => {
       if (step % reloadEvery === 0) benches[step % 3]?.reload();
     }
     expect(Math.max(...benches.map((bench) => bench.commitIndex))).toBeGreaterThan(3);
-    return benches.map((bench) => bench.saved());
+    return benches.map((bench) => bench.saveState());
   }
 
   function act(bench: RaftBench, randomBelow: (bound: number) => number, step: number): void {
@@ -287,7 +300,7 @@ describe('a saved member', () => {
     else if (action === 2 && bench.commitIndex >= bench.status().firstIndex && randomBelow(4) === 0) {
       const through = bench.status().firstIndex;
       bench.step({ type: 'compacted', index: through, term: bench.term, through });
-    } else bench.pass(1 + randomBelow(150_000));
+    } else bench.advanceClock(1 + randomBelow(150_000));
   }
 
   it.each([1, 2, 3, 4, 5])('behaves the same after each save and load (seed %i) (RI21)', (seed) => {
@@ -295,7 +308,9 @@ describe('a saved member', () => {
     for (const reloadInterval of [1, 7]) {
       const reloaded = run(seed, reloadInterval);
       withoutReloads.forEach((bytes, i) => {
-        expect(equalBytes(bytes, reloaded[i] as Uint8Array), `member ${i + 1}, reloaded every ${reloadInterval}`).toBe(true);
+        expect(equalBytes(bytes, reloaded[i] as Uint8Array), `member ${i + 1}, reloaded every ${reloadInterval}`).toBe(
+          true,
+        );
       });
     }
   });

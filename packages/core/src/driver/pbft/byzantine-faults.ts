@@ -30,7 +30,7 @@ export type ByzantineFault = (typeof BYZANTINE_FAULTS)[number];
 const HISTORY_SIZE = 64;
 
 export interface ByzantineBehaviorOptions {
-  readonly lie: ByzantineFault;
+  readonly fault: ByzantineFault;
   readonly member: number;
   readonly members: readonly number[];
   readonly seals: Signer;
@@ -42,7 +42,7 @@ export interface ByzantineBehaviorOptions {
   readonly send: (to: number, frame: Uint8Array) => void;
 }
 
-/** Intercepts a member's incoming (`hear`) and outgoing (`say`) messages, and passes the tampered output to `send`. */
+/** Intercepts a member's incoming (`onIncoming`) and outgoing (`onOutgoing`) messages, and passes the tampered output to `send`. */
 export class ByzantineBehavior {
   readonly #options: ByzantineBehaviorOptions;
   #sentFrames: Uint8Array[] = [];
@@ -69,8 +69,8 @@ export class ByzantineBehavior {
   }
 
   /** Intercepts an incoming message. An equivocating member echoes each vote to the sender's half of the cluster. */
-  hear(from: number, message: PbftMessage): void {
-    const { lie: fault, member, members } = this.#options;
+  onIncoming(from: number, message: PbftMessage): void {
+    const { fault, member, members } = this.#options;
     if (fault !== 'equivocate' || (message.type !== 'prepare' && message.type !== 'commit')) return;
     const variant = `${this.#getHalf(from)} ${message.view} ${message.sequence} ${message.digest}`;
     // Echo only once, because another equivocating member would echo it back.
@@ -82,16 +82,16 @@ export class ByzantineBehavior {
     }
   }
 
-  say(to: number, frame: Uint8Array): void {
+  onOutgoing(to: number, frame: Uint8Array): void {
     const message = readPbftMessage(new ByteReader(frame));
     // Requests of the member's own callers pass unchanged.
     if (message.type === 'request') return this.#options.send(to, frame);
-    if (this.#options.lie === 'slow' && message.type === 'proposal') {
+    if (this.#options.fault === 'slow' && message.type === 'proposal') {
       this.#delayed.push({ to, frame, atUs: this.#options.nowUs() + this.#options.delayUs });
       return;
     }
     for (const variant of this.#tamper(to, message)) this.#send(to, variant);
-    if (this.#options.lie === 'replay') this.#replay(to, frame);
+    if (this.#options.fault === 'replay') this.#replay(to, frame);
   }
 
   #send(to: number, message: PbftMessage | Reply): void {
@@ -102,7 +102,7 @@ export class ByzantineBehavior {
   }
 
   #tamper(to: number, message: PbftMessage | Reply): readonly (PbftMessage | Reply)[] {
-    const { lie: fault, member } = this.#options;
+    const { fault, member } = this.#options;
     switch (fault) {
       case 'silent':
         return [];
@@ -122,7 +122,7 @@ export class ByzantineBehavior {
 
   /**
    * Returns the version of a message for the other half of the cluster, which sees only its own callers' requests.
-   * Votes for that half are sent by `hear`.
+   * Votes for that half are sent by `onIncoming`.
    */
   #rewriteForOtherHalf(message: PbftMessage | Reply): readonly (PbftMessage | Reply)[] {
     const { member, seals: signer, ownerOf } = this.#options;

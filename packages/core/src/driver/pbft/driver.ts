@@ -133,7 +133,7 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
       timing,
       shape,
       seals: this.#signer,
-      onFounded: (initialMembers) => this.#onFounded(initialMembers),
+      onRecordedMembersDiffer: (initialMembers) => this.#onFounded(initialMembers),
       service: this.#executor,
       world: { ...world, clock: world.clock, disk: world.disk, random: world.random, network },
       onStopped: (error) => this.#stop(error),
@@ -176,7 +176,7 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
   onFrame(from: number, frame: Uint8Array): void {
     if (frame[0] !== REPLY_TAG) {
       const message = this.#byzantine === null ? null : tryDecode(frame);
-      if (message !== null && message.type !== 'reply') this.#byzantine?.hear(from, message);
+      if (message !== null && message.type !== 'reply') this.#byzantine?.onIncoming(from, message);
       return this.#host.onFrame(from, frame);
     }
     const reply = tryDecode(frame);
@@ -275,7 +275,7 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
     if (fault === null) this.#byzantine = null;
     else
       this.#byzantine = new ByzantineBehavior({
-        lie: fault,
+        fault,
         member,
         members: this.#members,
         seals,
@@ -294,7 +294,7 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
     const nowUs = world.clock.monotonicUs();
     this.#takeInputs(nowUs);
     const { view, active } = this.#host.status();
-    if (active) this.#requests.follow(view);
+    if (active) this.#requests.setView(view);
     if (this.#boot > 0) this.#requests.turn(nowUs);
     this.#byzantine?.onTick();
     this.#host.turn();
@@ -432,7 +432,7 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
   #send(to: number, frame: Uint8Array): void {
     const { member, world } = this.#options;
     if (to === member) this.onFrame(member, frame);
-    else if (this.#byzantine !== null) this.#byzantine.say(to, frame);
+    else if (this.#byzantine !== null) this.#byzantine.onOutgoing(to, frame);
     else if (to !== 0) world.network.send(to, frame);
   }
 }

@@ -21,5 +21,7 @@ it('infers from the proofs in a legacy log whether the listed members or a singl
 
 it('throws WrongMembers if the listed members cannot have written a legacy log', () => {
   const options = { member: 2, members: [1, 2, 3, 4, 5, 6, 7] };
-  expect(() => inferMembers([preparedRecord(1, 2, 3)], options)).toThrow(expect.objectContaining({ code: 'WrongMembers' }));
+  expect(() => inferMembers([preparedRecord(1, 2, 3)], options)).toThrow(
+    expect.objectContaining({ code: 'WrongMembers' }),
+  );
 });

@@ -34,7 +34,7 @@ export interface PbftHostOptions extends PbftOptions, JournalHostOptions {
    * Called if the members recorded in the log differ from `members`. Membership is fixed, so the log takes precedence.
    * Returns the window and checkpoint sizes for the recorded members. Default: `shape`.
    */
-  readonly onFounded?: (members: readonly number[]) => Partial<PbftShape>;
+  readonly onRecordedMembersDiffer?: (members: readonly number[]) => Partial<PbftShape>;
   readonly onExecuted?: (executed: Executed) => void;
 }
 
@@ -105,9 +105,12 @@ export class PbftHost extends JournalHost<Event, PbftEffect, UnreachableEvent> {
   }
 
   #adoptMembers(members: readonly number[]): void {
-    const { onFounded, shape = {} } = this.#options;
+    const { onRecordedMembersDiffer, shape = {} } = this.#options;
     if (isSameSet(members, this.#members)) return;
-    this.#pbft = new Pbft({ ...this.#options, members, shape: onFounded?.(members) ?? shape }, this.outbox);
+    this.#pbft = new Pbft(
+      { ...this.#options, members, shape: onRecordedMembersDiffer?.(members) ?? shape },
+      this.outbox,
+    );
     this.#members = members;
   }
 
@@ -209,7 +212,9 @@ function listProofSigners(record: PbftRecord): readonly (readonly number[])[] {
   const fromImage = record.type === 'image' ? record.slots.flatMap(([, slot]) => slot.prepared ?? []) : [];
   const stable = record.type === 'image' || record.type === 'stable' ? [record.proof] : [];
   return [
-    ...[...prepared, ...fromImage].map(({ prePrepare, prepares }) => [prePrepare, ...prepares].map((vote) => vote.member)),
+    ...[...prepared, ...fromImage].map(({ prePrepare, prepares }) =>
+      [prePrepare, ...prepares].map((vote) => vote.member),
+    ),
     ...stable.filter((proof) => proof.length > 0).map((proof) => proof.map((checkpoint) => checkpoint.member)),
   ];
 }

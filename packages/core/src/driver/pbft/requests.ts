@@ -127,7 +127,7 @@ export class Requests extends Archived {
   }
 
   /** Passes this member's current view to the clients. */
-  follow(view: number): void {
+  setView(view: number): void {
     for (const client of this.#clients) client.follow(view);
   }
 

@@ -154,7 +154,13 @@ function sortedByName<Entry extends User | Role>(entries: ReadonlyMap<string, En
 function estimateSize(entry: User | Role): number {
   const baseBytes = ENTRY_OVERHEAD_BYTES + entry.name.length;
   if ('roles' in entry) {
-    return entry.roles.reduce((sum, role) => sum + ENTRY_OVERHEAD_BYTES + role.length, baseBytes + (entry.password?.length ?? 0));
+    return entry.roles.reduce(
+      (sum, role) => sum + ENTRY_OVERHEAD_BYTES + role.length,
+      baseBytes + (entry.password?.length ?? 0),
+    );
   }
-  return entry.permissions.reduce((sum, { key, rangeEnd }) => sum + ENTRY_OVERHEAD_BYTES + key.length + rangeEnd.length, baseBytes);
+  return entry.permissions.reduce(
+    (sum, { key, rangeEnd }) => sum + ENTRY_OVERHEAD_BYTES + key.length + rangeEnd.length,
+    baseBytes,
+  );
 }

@@ -36,7 +36,7 @@ class TestMachine {
   }
 
   /** Executes a request as this caller: writes as log entries, reads as queries. */
-  as(caller: Caller, request: OwnRequest): KvResult {
+  executeAs(caller: Caller, request: OwnRequest): KvResult {
     const clientRequest = { type: 'client', caller, request } as const;
     const isRead = request.type === 'range' || request.type === 'leaseGet' || request.type === 'leaseList';
     if (!isRead) return this.apply(clientRequest);
@@ -46,7 +46,7 @@ class TestMachine {
   }
 
   ann(request: OwnRequest): KvResult {
-    return this.as(this.caller('ann'), request);
+    return this.executeAs(this.caller('ann'), request);
   }
 
   grant(access: Permission['access'], key: string, rangeEnd = ''): void {
@@ -54,7 +54,7 @@ class TestMachine {
     expect(this.auth({ do: 'grantPermission', role: 'some', permission })).toMatchObject(OK);
   }
 
-  bytes(): Uint8Array {
+  serialize(): Uint8Array {
     const writer = new ByteWriter();
     this.machine.save(writer);
     return writer.finish();
@@ -80,7 +80,12 @@ beforeEach(() => {
 });
 
 const range = (key: string, rangeEnd = ''): RequestOp => ({ type: 'range', key: utf8(key), rangeEnd: utf8(rangeEnd) });
-const put = (key: string, overrides: object = {}): RequestOp => ({ type: 'put', key: utf8(key), value: utf8('w'), ...overrides });
+const put = (key: string, overrides: object = {}): RequestOp => ({
+  type: 'put',
+  key: utf8(key),
+  value: utf8('w'),
+  ...overrides,
+});
 const del = (key: string, overrides: object = {}): RequestOp => ({ type: 'deleteRange', key: utf8(key), ...overrides });
 const txn = (success: RequestOp[], failure: RequestOp[] = []): RequestOp => ({
   type: 'txn',
@@ -121,24 +126,24 @@ describe('authentication', () => {
   });
 
   test('when enabled, applies to all clients but not internal requests such as lease expiry (etcd issue 13975) (AU2)', () => {
-    expect(subject.as(NOBODY, put('a'))).toEqual(error('userEmpty'));
+    expect(subject.executeAs(NOBODY, put('a'))).toEqual(error('userEmpty'));
     subject.apply({ type: 'leaseGrant', id: LEASE, ttlSeconds: 60 });
     const expired = { grantedAt: subject.machine.appliedIndex(), term: 1 };
     expect(subject.apply({ type: 'leaseRevoke', id: LEASE, expired })).toMatchObject(OK);
     subject.auth({ do: 'disable' });
-    expect(subject.as(NOBODY, put('a'))).toMatchObject(OK);
+    expect(subject.executeAs(NOBODY, put('a'))).toMatchObject(OK);
   });
 
   test('tokens become invalid when the password changes or the user is deleted (AU3)', () => {
     subject.grant('readWrite', 'a');
     const before = subject.caller('ann');
     subject.auth({ do: 'changePassword', user: 'ann', password: utf8('#new') });
-    expect(subject.as(before, put('a'))).toEqual(error('invalidAuthToken'));
+    expect(subject.executeAs(before, put('a'))).toEqual(error('invalidAuthToken'));
     const between = subject.caller('ann');
     subject.auth({ do: 'deleteUser', user: 'ann' });
     subject.auth({ do: 'addUser', user: 'ann', password: utf8('#ann') });
     subject.auth({ do: 'grantRole', user: 'ann', role: 'some' });
-    expect(subject.as(between, put('a'))).toEqual(error('invalidAuthToken'));
+    expect(subject.executeAs(between, put('a'))).toEqual(error('invalidAuthToken'));
     expect(subject.ann(put('a'))).toMatchObject(OK);
   });
 
@@ -152,14 +157,14 @@ describe('authentication', () => {
 
   test('a permission is valid from the entry that grants it until the one that revokes it (etcd issue 13300) (AU4)', () => {
     const caller = subject.caller('ann');
-    expect(subject.as(caller, put('a'))).toEqual(DENIED);
+    expect(subject.executeAs(caller, put('a'))).toEqual(DENIED);
     subject.grant('write', 'a');
-    expect(subject.as(caller, put('a'))).toMatchObject(OK);
+    expect(subject.executeAs(caller, put('a'))).toMatchObject(OK);
     subject.auth({ do: 'revokePermission', role: 'some', key: utf8('a'), rangeEnd: utf8('') });
-    expect(subject.as(caller, put('a'))).toEqual(DENIED);
+    expect(subject.executeAs(caller, put('a'))).toEqual(DENIED);
     subject.grant('write', 'a');
     subject.auth({ do: 'deleteRole', role: 'some' });
-    expect(subject.as(caller, put('a'))).toEqual(DENIED);
+    expect(subject.executeAs(caller, put('a'))).toEqual(DENIED);
   });
 });
 
@@ -246,14 +251,14 @@ describe('permissions of a client', () => {
     expect(subject.ann({ type: 'compact', revision: 2 })).toEqual(DENIED);
     expect(subject.ann({ type: 'auth', command: { do: 'getUser', user: 'ann' } })).toMatchObject(OK);
     expect(subject.ann({ type: 'auth', command: { do: 'getRole', role: 'some' } })).toMatchObject(OK);
-    expect(subject.as(subject.caller('root'), { type: 'compact', revision: 2 })).toMatchObject(OK);
+    expect(subject.executeAs(subject.caller('root'), { type: 'compact', revision: 2 })).toMatchObject(OK);
   });
 });
 
 describe('users and roles', () => {
   test('are part of the saved state, serialize deterministically, and stay in force after loading (AU9)', () => {
     subject.grant('write', 'a');
-    const bytes = subject.bytes();
+    const bytes = subject.serialize();
     const copy = new KvStateMachine();
     copy.load(new ByteReader(bytes));
     const writer = new ByteWriter();
@@ -295,7 +300,11 @@ describe('users and roles', () => {
       const request = { type: 'client', caller: { user: 'u', since: 3 }, request: { type: 'auth', command } } as const;
       expect(decodeKvRequest(encodeKvRequest(request))).toEqual(request);
     }
-    const doublyWrapped = { type: 'client', caller: NOBODY, request: { type: 'client', caller: NOBODY, request: put('a') } };
+    const doublyWrapped = {
+      type: 'client',
+      caller: NOBODY,
+      request: { type: 'client', caller: NOBODY, request: put('a') },
+    };
     expect(() => decodeKvRequest(encodeKvRequest(doublyWrapped as unknown as KvRequest))).toThrow(/two clients/);
   });
 

@@ -24,7 +24,7 @@ export class BucketReader {
   }
 
   get(key: Uint8Array): Uint8Array | undefined {
-    return this.#loadEntries(this.#digests.at(key)).find((entry) => equalBytes(entry.key, key))?.value;
+    return this.#loadEntries(this.#digests.bucketAt(key)).find((entry) => equalBytes(entry.key, key))?.value;
   }
 
   scan(range: KeyRange, visit: Visit<Uint8Array>): void {

@@ -68,7 +68,8 @@ class Shard {
     const words = this.#words;
     for (let slot = start & this.#mask; words[slot * SLOT_WORDS] !== 0; slot = (slot + 1) & this.#mask) {
       const offset = slot * SLOT_WORDS;
-      if (words[offset] === high && words[offset + 1] === low && (checksum === null || words[offset + 2] === checksum)) return slot;
+      if (words[offset] === high && words[offset + 1] === low && (checksum === null || words[offset + 2] === checksum))
+        return slot;
     }
     return -1;
   }
@@ -102,7 +103,8 @@ class Shard {
   collect(pairs: Pair[]): void {
     const words = this.#words;
     for (let offset = 0; offset < words.length; offset += SLOT_WORDS) {
-      if (words[offset] !== 0) pairs.push([words[offset] as number, words[offset + 1] as number, words[offset + 2] as number]);
+      if (words[offset] !== 0)
+        pairs.push([words[offset] as number, words[offset + 1] as number, words[offset + 2] as number]);
     }
   }
 

@@ -8,7 +8,7 @@ import { type ByteReader, type ByteWriter, compareBytes, EMPTY_BYTES } from '../
 import type { PolderError } from '../../base/error.ts';
 import type { Change, Engine, NewTransaction } from '../engine.ts';
 import { corruptStore, isCorruptStore } from './damage.ts';
-import { EntryFormat, computeFingerprint, storedChecksum } from './entry-format.ts';
+import { computeFingerprint, EntryFormat, storedChecksum } from './entry-format.ts';
 import { EntryIndex } from './entry-index.ts';
 import type { Bucket, FingerprintedEntry } from './range-digests.ts';
 import { readBatch } from './read-batch.ts';
@@ -120,9 +120,9 @@ export class ChecksummedEngine {
       format: new EntryFormat(index, this.#watermark, this.#engine, rules),
       verifiesNeighbours: rules.verifiesNeighbours,
       isReferenced: name === referencedTree,
-      isMutable: entries?.hasKeys === true,
+      isMutable: entries?.hasKeyChecksums === true,
       digest: this.#digests[index] as number,
-      index: entries?.hasKeys === true ? currentIndex : () => null,
+      index: entries?.hasKeyChecksums === true ? currentIndex : () => null,
       ranges: () => {
         ranges ??= currentIndex()?.ranges ?? null;
         return ranges;
@@ -201,7 +201,8 @@ export class ChecksummedEngine {
       if (before[index] === 0 && index < watermark.tree) this.#indexes[index]?.onTreeEmpty();
       const treeChanges = transaction.changes.get(name);
       const isBackfilled = this.#plannedBytes > 0 && index >= this.#watermark.tree && index <= watermark.tree;
-      const allChanges = isBackfilled && before[index] !== 0 ? merge(treeChanges ?? [], this.#backfill(index, watermark)) : treeChanges;
+      const allChanges =
+        isBackfilled && before[index] !== 0 ? merge(treeChanges ?? [], this.#backfill(index, watermark)) : treeChanges;
       if (allChanges !== undefined) changes.set(name, this.#encode(index, allChanges, watermark, digests));
     }
     const state = transaction.record;
@@ -259,11 +260,11 @@ export class ChecksummedEngine {
     const format = new EntryFormat(index, watermark, this.#engine, this.#options.rules);
     const entries = format.hasChecksums ? (this.#indexes[index] ?? null) : null;
     for (const { key, bytes, existed } of changes) {
-      const hash = entries?.hasKeys === true ? entries.hash(key) : null;
+      const hash = entries?.hasKeyChecksums === true ? entries.hash(key) : null;
       let before: number | null = null;
       if (existed && oldFormat.covers(key)) {
         before =
-          hash === null ? format.keyChecksum(key) | 0 : (entries?.checksumOf(hash) ?? this.#readChecksum(index, key));
+          hash === null ? format.keyChecksum(key) | 0 : (entries?.findChecksum(hash) ?? this.#readChecksum(index, key));
       }
       const stored = bytes === null ? null : format.encode(key, bytes);
       const after = stored === null ? null : computeFingerprint(format, hash !== null, key, stored);
@@ -336,7 +337,9 @@ export class ChecksummedEngine {
     this.#watermark = decoded.watermark;
     this.#digests = decoded.digests;
     const mismatchedTree = trees.find((name, index) => this.#countKeys(name) !== decoded.sizes[index]);
-    return mismatchedTree === undefined ? null : `the tree "${mismatchedTree}" does not have the recorded number of keys`;
+    return mismatchedTree === undefined
+      ? null
+      : `the tree "${mismatchedTree}" does not have the recorded number of keys`;
   }
 
   #countKeys(name: string): number {

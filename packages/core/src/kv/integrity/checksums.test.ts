@@ -145,7 +145,9 @@ describe('a store with checksums', () => {
   it('misses a damaged key if it does not verify the neighbours of a gap (I2)', () => {
     const engine = copyEngine(intactStore);
     flip(storedArrays(engine)[20] as Uint8Array, 16);
-    expect(findWrongResults(open(engine, 4, { ...INTEGRITY_RULES, verifiesNeighbours: false }), expected)).not.toEqual([]);
+    expect(findWrongResults(open(engine, 4, { ...INTEGRITY_RULES, verifiesNeighbours: false }), expected)).not.toEqual(
+      [],
+    );
   });
 
   it('does not open after any bit of its record flips (I3)', () => {

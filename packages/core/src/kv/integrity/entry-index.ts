@@ -16,7 +16,7 @@ const BUCKET_KEYS = { mutable: 8, history: 16 } as const;
 
 export class EntryIndex {
   /** Whether the index has each entry's checksum. */
-  readonly hasKeys: boolean;
+  readonly hasKeyChecksums: boolean;
   readonly #seed: HashSeed;
   readonly #table = new ChecksumTable();
   #ranges: RangeDigests;
@@ -26,7 +26,7 @@ export class EntryIndex {
   #pending: (readonly [KeyHash | null, EntryChange])[] = [];
 
   constructor(hasKeys: boolean, seed: HashSeed) {
-    this.hasKeys = hasKeys;
+    this.hasKeyChecksums = hasKeys;
     this.#ranges = new RangeDigests(hasKeys ? BUCKET_KEYS.mutable : BUCKET_KEYS.history);
     this.#seed = seed;
   }
@@ -53,7 +53,7 @@ export class EntryIndex {
   }
 
   /** Returns the checksum of a key that exists, or null if it must be read from the tree. */
-  checksumOf(hash: KeyHash): number | null {
+  findChecksum(hash: KeyHash): number | null {
     return this.isComplete ? this.#table.soleChecksum(hash) : null;
   }
 
@@ -65,7 +65,7 @@ export class EntryIndex {
     if (this.#buildTally === null) return 0;
     const entries: FingerprintedEntry[] = [];
     const { sizeBytes, isComplete } = tree.advance(this.#buildTally, maxBytes, (entry) => {
-      if (this.hasKeys && entry.fingerprint !== null) this.#table.add(this.hash(entry.key), entry.fingerprint);
+      if (this.hasKeyChecksums && entry.fingerprint !== null) this.#table.add(this.hash(entry.key), entry.fingerprint);
       entries.push(entry);
     });
     this.#ranges.append(entries);
@@ -129,7 +129,7 @@ export class EntryIndex {
     };
     for (let remaining = reader.varint(); remaining > 0; remaining--) {
       const key = reader.bytes();
-      this.onChange(this.hasKeys ? this.hash(key) : null, {
+      this.onChange(this.hasKeyChecksums ? this.hash(key) : null, {
         key,
         addedKeys: reader.u8() - 1,
         before: readChecksum(),

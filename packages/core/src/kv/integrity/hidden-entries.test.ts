@@ -32,7 +32,7 @@ function createDamagedStore(damage: 'hidden' | 'outdated' | 'resurrected'): {
   checkpoint(store, encodeRaise(4), ...Array.from({ length: 20 }, (_, n) => put(n)));
   const old = engine.tree('current').get(KEY) as Uint8Array;
   checkpoint(store, damage === 'resurrected' ? { type: 'deleteRange', key: KEY } : put(7, 'new'));
-  engine.show('current', KEY, damage === 'hidden' ? null : old);
+  engine.override('current', KEY, damage === 'hidden' ? null : old);
   return { store, engine };
 }
 
@@ -94,7 +94,7 @@ it('revoking a lease fails if one of its keys is hidden (I9)', () => {
   const store = open(engine);
   const puts = [6, 7, 8].map((n): KvRequest => ({ type: 'put', key: makeKey(n), lease: 7n }));
   checkpoint(store, encodeRaise(4), { type: 'leaseGrant', id: 7n, ttlSeconds: 60 }, ...puts);
-  engine.show('leased', Uint8Array.of(...leaseIdBytes(7n), ...KEY), null);
+  engine.override('leased', Uint8Array.of(...leaseIdBytes(7n), ...KEY), null);
   expect(() => apply(store.machine, { type: 'leaseRevoke', id: 7n })).toThrow(corruptError);
 });
 
@@ -102,7 +102,7 @@ it('a hidden lease is not reported as expired (I9)', () => {
   const engine = new MisleadingEngine();
   const store = open(engine);
   checkpoint(store, encodeRaise(4), { type: 'leaseGrant', id: 7n, ttlSeconds: 60 });
-  engine.show('leases', leaseIdBytes(7n), null);
+  engine.override('leases', leaseIdBytes(7n), null);
   expect(() => store.machine.query({ type: 'leaseGet', id: 7n, keys: false })).toThrow(corruptError);
 });
 
@@ -143,9 +143,9 @@ it('a short range reads one bucket, however the tree has grown', () => {
   checkpoint(store, encodeRaise(4));
   for (let n = 0; n < 400; n += 4) checkpoint(store, put(n), put(n + 1), put(n + 2), put(n + 3));
   // Hides two distant entries. Reading their buckets would fail.
-  engine.shown.set(
+  engine.overrides.set(
     'current',
-    engine.entriesOf('current').filter((_, n) => Math.abs(n - 200) !== 50),
+    engine.realEntries('current').filter((_, n) => Math.abs(n - 200) !== 50),
   );
   const { lookups } = engine;
   expect(store.machine.query({ type: 'range', key: makeKey(200), rangeEnd: makeKey(202) })).toMatchObject({

@@ -168,7 +168,7 @@ function createFilledStore(seed: number, randomBelow: RandomBelow) {
   for (const machine of [store.machine, model]) apply(machine, encodeRaise(4));
   for (let round = 0; round < 6; round++) {
     if (round === 3 && seed % 2 === 0) store = open(engine);
-    if (round === 4) olderEntries = new Map(TREES.map((name) => [name, engine.entriesOf(name)]));
+    if (round === 4) olderEntries = new Map(TREES.map((name) => [name, engine.realEntries(name)]));
     store.checksums.buildIndexes(5_000);
     const writes = randomWrites(randomBelow, 1 + randomBelow(300));
     for (const write of writes) apply(model, write);
@@ -190,14 +190,14 @@ describe.each(SEEDS)('seed %i', (seed) => {
   it('every kind of request gives the right result, or fails with CorruptStore if entries are damaged (I9)', () => {
     const randomBelow = seededRandom(seed);
     const { engine, older: olderEntries, model, copyStore, copyModel } = createFilledStore(seed, randomBelow);
-    const current = engine.entriesOf('current');
+    const current = engine.realEntries('current');
     const position = 1 + randomBelow(current.length - 1);
     const key = current[position]?.[0] ?? EMPTY_BYTES;
     const rangeEnd = successor(current[position + randomBelow(60)]?.[0] ?? makeKey(KEYS));
     const target = { key, rangeEnd, revision: 1 + randomBelow(model.revision()) };
     const kind = DAMAGE_KINDS[seed % DAMAGE_KINDS.length] ?? 'hidden';
     const damaged = TREES.map((name) => {
-      const entries = engine.entriesOf(name);
+      const entries = engine.realEntries(name);
       const nearIndex = entries.findIndex(([each]) => String(each).includes(String(key)));
       const start = Math.max(1, nearIndex < 0 ? randomBelow(entries.length) : nearIndex);
       return [name, damage(kind, entries, olderEntries.get(name) ?? [], start, 1 + randomBelow(8))] as const;
@@ -205,12 +205,12 @@ describe.each(SEEDS)('seed %i', (seed) => {
     let failures = 0;
     for (const [name, requestKind] of Object.entries(REQUEST_KINDS)) {
       const expected = runRequest(requestKind, copyModel(), target);
-      engine.shown.clear();
+      engine.overrides.clear();
       expect(runRequest(requestKind, copyStore().machine, target), `${name}, intact`).toBe(expected);
       for (const [tree, entries] of damaged) {
-        engine.shown.clear();
+        engine.overrides.clear();
         const store = copyStore();
-        engine.shown.set(tree, entries);
+        engine.overrides.set(tree, entries);
         try {
           expect(runRequest(requestKind, store.machine, target), `${name}, ${kind} in ${tree}`).toBe(expected);
         } catch (error) {
@@ -226,7 +226,7 @@ describe.each(SEEDS)('seed %i', (seed) => {
   it('a view that is read after later checkpoints gives the right pairs and counts, and notices a hidden entry (I9)', () => {
     const randomBelow = seededRandom(seed);
     const { engine, store, model } = createFilledStore(seed, randomBelow);
-    const entries = engine.entriesOf('current');
+    const entries = engine.realEntries('current');
     const [intact, damagedView] = [store.machine.versions.view(), store.machine.versions.view()];
     for (let round = 0; round < 2; round++) checkpoint(store, ...randomWrites(randomBelow, 300));
     const [from, to, keys] = [makeKey(randomBelow(50)), makeKey(KEYS - randomBelow(50)), 1 + randomBelow(20)];
@@ -235,7 +235,7 @@ describe.each(SEEDS)('seed %i', (seed) => {
     expect(computeHash(intact)).toBe(computeHash(model.versions.view()));
     const position = randomBelow(entries.length);
     const key = entries[position]?.[0] ?? EMPTY_BYTES;
-    engine.shown.set('current', entries.toSpliced(position, 1));
+    engine.overrides.set('current', entries.toSpliced(position, 1));
     const corrupt = expect.objectContaining({ code: 'CorruptStore' });
     expect(() => damagedView.current.get(key)).toThrow(corrupt);
     expect(() => damagedView.current.scanBackward(key, null, () => true)).toThrow(corrupt);

@@ -15,7 +15,7 @@ export type StoredEntry = readonly [key: Uint8Array, bytes: Uint8Array];
  */
 export class MisleadingEngine extends MemoryEngine {
   /** For each tree, the entries to return instead of the real ones. */
-  readonly shown = new Map<string, readonly StoredEntry[]>();
+  readonly overrides = new Map<string, readonly StoredEntry[]>();
   lookups = 0;
 
   constructor() {
@@ -23,17 +23,17 @@ export class MisleadingEngine extends MemoryEngine {
   }
 
   /** Returns the entries that were really written to a tree. */
-  entriesOf(name: string): StoredEntry[] {
+  realEntries(name: string): StoredEntry[] {
     const entries: StoredEntry[] = [];
     super.tree(name).scan(EMPTY_BYTES, null, (key, bytes) => entries.push([key, bytes]) > 0);
     return entries;
   }
 
   /** Overrides one entry, or hides it if `bytes` is null. */
-  show(name: string, key: Uint8Array, bytes: Uint8Array | null): void {
-    const entries = this.entriesOf(name).filter(([each]) => !equalBytes(each, key));
+  override(name: string, key: Uint8Array, bytes: Uint8Array | null): void {
+    const entries = this.realEntries(name).filter(([each]) => !equalBytes(each, key));
     if (bytes !== null) entries.push([key, bytes]);
-    this.shown.set(
+    this.overrides.set(
       name,
       entries.sort(([a], [b]) => compareBytes(a, b)),
     );
@@ -43,7 +43,7 @@ export class MisleadingEngine extends MemoryEngine {
     const real = super.tree(name);
     const visibleTree = (): Reads => {
       this.lookups++;
-      const entries = this.shown.get(name);
+      const entries = this.overrides.get(name);
       return entries === undefined ? real : createReads(entries);
     };
     const tree: Tree = {
@@ -64,7 +64,8 @@ export class MisleadingEngine extends MemoryEngine {
 type Reads = Pick<Tree, 'get' | 'scan' | 'scanBackward' | 'count' | 'skip'>;
 
 function createReads(entries: readonly StoredEntry[]): Reads {
-  const entriesWithin = (from: Uint8Array, to: Uint8Array | null) => entries.filter(([key]) => isWithin({ from, to }, key));
+  const entriesWithin = (from: Uint8Array, to: Uint8Array | null) =>
+    entries.filter(([key]) => isWithin({ from, to }, key));
   return {
     get: (key) => entries.find(([each]) => equalBytes(each, key))?.[1],
     scan: (from, to, visit) => void entriesWithin(from, to).every((entry) => visit(...entry)),

@@ -50,17 +50,17 @@ export class RangeDigests {
   }
 
   /** Returns the bucket that covers `key`. */
-  at(key: Uint8Array): Bucket {
+  bucketAt(key: Uint8Array): Bucket {
     return this.#bucketBefore(successor(key));
   }
 
   /** Visits the buckets that overlap [from, to), until `visit` returns false. */
   ascend(from: Uint8Array, to: Uint8Array | null, visit: (bucket: Bucket) => boolean): void {
-    this.#buckets.scan(this.at(from).from, to, (_, bucket) => visit(bucket));
+    this.#buckets.scan(this.bucketAt(from).from, to, (_, bucket) => visit(bucket));
   }
 
   descend(from: Uint8Array, to: Uint8Array | null, visit: (bucket: Bucket) => boolean): void {
-    this.#buckets.scanBackward(this.at(from).from, to, (_, bucket) => visit(bucket));
+    this.#buckets.scanBackward(this.bucketAt(from).from, to, (_, bucket) => visit(bucket));
   }
 
   /** Adds entries in place. They must be sorted, and come after all entries added before. */
@@ -82,7 +82,7 @@ export class RangeDigests {
     const next = new RangeDigests(this.#targetKeys);
     next.#buckets = this.#buckets.snapshot();
     for (let start = 0, end = 0; start < changes.length; start = end) {
-      const old = this.at((changes[start] as EntryChange).key);
+      const old = this.bucketAt((changes[start] as EntryChange).key);
       let { keys, digest } = old;
       for (let change = changes[end]; change !== undefined && isWithin(old, change.key); change = changes[++end]) {
         keys += change.addedKeys;

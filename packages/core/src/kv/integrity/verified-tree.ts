@@ -15,7 +15,7 @@ import type { Tree } from '../engine.ts';
 import type { Visit } from '../ordered-store.ts';
 import { BucketReader, type VerifiedEntry } from './bucket-reader.ts';
 import { corruptStore, isCorruptStore } from './damage.ts';
-import { type EntryFormat, computeFingerprint, storedChecksum } from './entry-format.ts';
+import { computeFingerprint, type EntryFormat, storedChecksum } from './entry-format.ts';
 import type { EntryIndex } from './entry-index.ts';
 import type { KeyHash } from './key-hash.ts';
 import type { Bucket, FingerprintedEntry, RangeDigests } from './range-digests.ts';

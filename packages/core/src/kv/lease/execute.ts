@@ -54,7 +54,11 @@ function revoke(state: State, request: LeaseRevokeRequest, position: Position): 
 }
 
 /** Returns the lease that the request revokes, or undefined if it does not exist or the expiry is no longer valid. */
-export function leaseToRevoke({ leases }: State, { id, expired }: LeaseRevokeRequest, position: Position): Lease | undefined {
+export function leaseToRevoke(
+  { leases }: State,
+  { id, expired }: LeaseRevokeRequest,
+  position: Position,
+): Lease | undefined {
   const lease = leases.get(id);
   return lease === undefined || (expired !== undefined && !isExpiryValid(expired, lease, position)) ? undefined : lease;
 }

@@ -13,7 +13,8 @@ test('hasKeysOnlyIn tells whether a set of key intervals contains all keys of a 
   const outcomeCounts = { true: 0, false: 0 };
   for (let round = 0; round < 300; round++) {
     const table = new LeaseTable(leaseStoresInMemory());
-    for (let i = randomBelow(4); i >= 0; i--) table.moveKey(letter(randomBelow(12)), NO_LEASE, BigInt(-1 + randomBelow(3)));
+    for (let i = randomBelow(4); i >= 0; i--)
+      table.moveKey(letter(randomBelow(12)), NO_LEASE, BigInt(-1 + randomBelow(3)));
     const keys = new KeyIntervals();
     for (let i = randomBelow(4); i >= 0; i--) {
       const from = randomBelow(12);

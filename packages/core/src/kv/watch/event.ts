@@ -1,5 +1,5 @@
 import { toKeyValue } from '../execute-range.ts';
-import { beforeRevisions, revisionToGeneration, pastKey } from '../past-key.ts';
+import { beforeRevisions, pastKey, revisionToGeneration } from '../past-key.ts';
 import type { KeyValue } from '../request.ts';
 import type { Version } from '../version.ts';
 import type { VersionedStore } from '../versioned-store.ts';

@@ -12,7 +12,7 @@
 import { AssertionError, assert } from '../../base/assert.ts';
 import { equalBytes } from '../../base/bytes.ts';
 import { isWithin, type KeyRange, successor } from '../bounds.ts';
-import { beforeGeneration, beforeRevisions, revisionToGeneration, nextGeneration, pastKey } from '../past-key.ts';
+import { beforeGeneration, beforeRevisions, nextGeneration, pastKey, revisionToGeneration } from '../past-key.ts';
 import type { Version, VersionStores } from '../version.ts';
 import type { ChangeHistory } from './change-history.ts';
 import { type FoundChange, FoundChanges } from './found-changes.ts';
@@ -167,7 +167,11 @@ export function loadVersion({ current, past }: VersionStores, found: FoundChange
   const key = found.bytes.subarray(found.start, found.end);
   const currentVersion = current.get(key);
   if (currentVersion?.modRevision === revision && currentVersion.sub === sub) return currentVersion;
-  for (let candidateGeneration = nextGeneration(past, generation); candidateGeneration !== null; candidateGeneration = nextGeneration(past, candidateGeneration + 1)) {
+  for (
+    let candidateGeneration = nextGeneration(past, generation);
+    candidateGeneration !== null;
+    candidateGeneration = nextGeneration(past, candidateGeneration + 1)
+  ) {
     const version = past.get(pastKey(candidateGeneration, key, revision, sub));
     if (version !== undefined) return version;
   }

@@ -51,7 +51,12 @@ export class Searches {
     }
     // Drop unused searches here, or a client that never reads would keep all searches of its range alive.
     this.#removeUnused(range);
-    const search = new Search(range.keys, next, throughRevision, this.#findInHistory(range.keys, next, throughRevision, stores));
+    const search = new Search(
+      range.keys,
+      next,
+      throughRevision,
+      this.#findInHistory(range.keys, next, throughRevision, stores),
+    );
     search.readers = 1;
     range.searches.add(search);
     this.#searches.add(search);

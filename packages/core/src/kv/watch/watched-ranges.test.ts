@@ -21,7 +21,7 @@ it('the interval tree finds the same ranges as a linear scan (W9)', () => {
       }
       for (const key of probes) {
         const expected = new Set(entered.filter((range) => isWithin(range.keys, key)));
-        const found = tree.at(key);
+        const found = tree.containing(key);
         expect([found.length, new Set(found)]).toEqual([expected.size, expected]);
       }
     }),
@@ -52,7 +52,8 @@ it('a lookup visits only a few ranges, whatever the insertion order (W9)', () =>
     const tree = new WatchedRanges();
     for (const i of order) tree.enter(range(i));
     visits = 0;
-    for (let i = 0; i < count; i += 100) expect(tree.at(utf8(`${i}`.padStart(6, '0').concat('/x'))).length).toBe(1);
+    for (let i = 0; i < count; i += 100)
+      expect(tree.containing(utf8(`${i}`.padStart(6, '0').concat('/x'))).length).toBe(1);
     expect(visits / (count / 100)).toBeLessThan(60);
   }
 });

@@ -26,7 +26,7 @@ interface Node extends Omit<WatchedRange, 'watches'> {
   left: Node | null;
   right: Node | null;
   /** The highest end of all ranges in this subtree, or null if one of them has no end. */
-  highest: Uint8Array | null;
+  maxEnd: Uint8Array | null;
 }
 
 export class WatchedRanges {
@@ -41,7 +41,7 @@ export class WatchedRanges {
       return existing;
     }
     const group = { keys, waiting: new Set<Watch>(), searches: new Set<Search>() };
-    const node: Node = { ...group, rank: this.#nextRank(), watches: 1, left: null, right: null, highest: keys.to };
+    const node: Node = { ...group, rank: this.#nextRank(), watches: 1, left: null, right: null, maxEnd: keys.to };
     this.#root = insert(this.#root, node);
     return node;
   }
@@ -53,7 +53,7 @@ export class WatchedRanges {
   }
 
   /** Returns the ranges that contain the key. */
-  at(key: Uint8Array): readonly WatchedRange[] {
+  containing(key: Uint8Array): readonly WatchedRange[] {
     const matches: WatchedRange[] = [];
     collect(this.#root, key, matches);
     return matches;
@@ -79,7 +79,7 @@ export class WatchedRanges {
 }
 
 function collect(node: Node | null, key: Uint8Array, matches: WatchedRange[]): void {
-  if (node === null || !endsAfter(node.highest, key)) return;
+  if (node === null || !endsAfter(node.maxEnd, key)) return;
   collect(node.left, key, matches);
   const { from, to } = node.keys;
   if (compareBytes(from, key) > 0) return;
@@ -134,9 +134,9 @@ function updateMaxEnd(node: Node): Node {
   let highest = node.keys.to;
   for (const child of [node.left, node.right]) {
     if (highest === null) break;
-    if (child !== null && endsAfter(child.highest, highest)) highest = child.highest;
+    if (child !== null && endsAfter(child.maxEnd, highest)) highest = child.maxEnd;
   }
-  node.highest = highest;
+  node.maxEnd = highest;
   return node;
 }
 

@@ -7,7 +7,7 @@ import { encodeKvRequest } from '../codec.ts';
 import { DurableKvStateMachine } from '../durable-state-machine.ts';
 import { MemoryStorage } from '../memory-storage.test-support.ts';
 import type { KvRequest } from '../request.ts';
-import { END_OF_GENERATION, createMachineAt } from '../revision.test-support.ts';
+import { createMachineAt, END_OF_GENERATION } from '../revision.test-support.ts';
 import { KvStateMachine } from '../state-machine.ts';
 import { type WatchEvent, Watches, type WatchLimits, type WatchOptions } from './index.ts';
 import { Watch } from './watch.ts';
@@ -162,7 +162,10 @@ describe('a watch that is behind', () => {
       expected.push(`${revision} ${key}=${value}${was}`);
     };
     for (let revision = first; revision < first + 20; revision++) change(revision);
-    const watch = new Watches(machine, SMALL_LIMITS).open({ keys: ALL, fromRevision: first, withPrevious: true }, () => {});
+    const watch = new Watches(machine, SMALL_LIMITS).open(
+      { keys: ALL, fromRevision: first, withPrevious: true },
+      () => {},
+    );
     const seen: string[] = [];
     for (let more = true, revision = first + 20; more; revision++) {
       const news = watch.read();
@@ -454,7 +457,7 @@ class EventModel {
   readonly events: { readonly revision: number; readonly key: Uint8Array; readonly line: string }[] = [];
   #pairs = new Map<string, string>();
 
-  look(machine: KvStateMachine): void {
+  observe(machine: KvStateMachine): void {
     const result = machine.query({ type: 'range', key: utf8('\0'), rangeEnd: utf8('\0') });
     const response = result.type === 'ok' ? result.response : null;
     if (response?.type !== 'range') throw new Error('a range answers');
@@ -477,8 +480,8 @@ interface OpenWatch {
   readonly expected: (from: number, through: number) => readonly string[];
   readonly lines: string[];
   readonly from: number;
-  called: boolean;
-  over: boolean;
+  isNotified: boolean;
+  isEnded: boolean;
 }
 
 it('each watch gets every change of its keys once and in order, or a compaction notice (W1, W2, W3, W4, W5)', () => {
@@ -491,19 +494,19 @@ it('each watch gets every change of its keys once and in order, or a compaction 
       const opened: OpenWatch[] = [];
       const perform = (request: KvRequest, on: KvStateMachine): void => {
         on.apply(entry(on.appliedIndex() + 1, request));
-        model.look(on);
+        model.observe(on);
       };
       const read = (each: OpenWatch): boolean => {
         const news = each.watch.read();
         if (news.type === 'compacted') {
           expect(news.from).toBe(machine.compactRevision());
           expect(each.watch.told + 1).toBeLessThan(news.from);
-          each.over = true;
+          each.isEnded = true;
           return false;
         }
         each.lines.push(...news.events.map(formatEvent));
         expect(each.lines).toEqual(each.expected(each.from, news.through));
-        each.called = news.more;
+        each.isNotified = news.more;
         return news.more;
       };
       for (const step of list) {
@@ -532,18 +535,18 @@ it('each watch gets every change of its keys once and in order, or a compaction 
               })
               .map((event) => event.line);
           const watch = watches.open({ keys: range, fromRevision: step.from }, () => {
-            (opened.find((each) => each.watch === watch) as OpenWatch).called = true;
+            (opened.find((each) => each.watch === watch) as OpenWatch).isNotified = true;
           });
-          opened.push({ watch, expected, lines: [], from, called: true, over: false });
+          opened.push({ watch, expected, lines: [], from, isNotified: true, isEnded: false });
         }
         watches.observe();
         const reader = step.type === 'read' ? opened[step.which] : undefined;
-        if (reader?.called === true && !reader.over) read(reader);
+        if (reader?.isNotified === true && !reader.isEnded) read(reader);
       }
       for (const each of opened) {
-        if (each.over) continue;
-        while (each.called && read(each));
-        if (each.over) continue;
+        if (each.isEnded) continue;
+        while (each.isNotified && read(each));
+        if (each.isEnded) continue;
         expect(each.lines).toEqual(each.expected(each.from, machine.revision()));
       }
     }),

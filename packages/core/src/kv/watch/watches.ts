@@ -145,7 +145,7 @@ export class Watches {
 
   #wakeMatching(versions: Iterable<Version>): void {
     for (const version of versions) {
-      for (const { waiting } of this.#ranges.at(version.key)) {
+      for (const { waiting } of this.#ranges.containing(version.key)) {
         for (const watch of waiting) {
           if (!watch.wants(version)) continue;
           watch.wake(version.modRevision - 1);

@@ -97,8 +97,10 @@ describe('the anomalies in docs/CHECKERS.md', () => {
           parseOperations(example.lines).filter((_, index) => index !== omittedIndex),
         );
         // Removing a write turns its reads into thin-air reads, which is a different anomaly.
-        const isDifferentAnomaly = anomaliesWithoutLine.some((each) => /thin-?air/i.test(each)) && !/thin-?air/i.test(name);
-        if (!isDifferentAnomaly) expect(anomaliesWithoutLine, `without "${example.lines[omittedIndex]}"`).not.toContain(name);
+        const isDifferentAnomaly =
+          anomaliesWithoutLine.some((each) => /thin-?air/i.test(each)) && !/thin-?air/i.test(name);
+        if (!isDifferentAnomaly)
+          expect(anomaliesWithoutLine, `without "${example.lines[omittedIndex]}"`).not.toContain(name);
       }
     },
   );

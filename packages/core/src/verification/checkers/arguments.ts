@@ -41,7 +41,10 @@ export function checkEvents(events: unknown, usage: string): void {
   checkArgument(ARRAY, events, 'events', fullUsage);
   const invalidIndex = (events as unknown[]).findIndex((each) => typeof each !== 'object' || each === null);
   if (invalidIndex >= 0)
-    throw new PolderError('MalformedHistory', `the event at position ${invalidIndex} is not an object. Usage: ${fullUsage}`);
+    throw new PolderError(
+      'MalformedHistory',
+      `the event at position ${invalidIndex} is not an object. Usage: ${fullUsage}`,
+    );
 }
 
 export function checkOperations(operations: unknown, usage: string): void {
@@ -49,7 +52,10 @@ export function checkOperations(operations: unknown, usage: string): void {
   checkArgument(ARRAY, operations, 'operations', fullUsage);
   const invalidIndex = (operations as unknown[]).findIndex((each) => !isOperation(each));
   if (invalidIndex < 0) return;
-  throw invalidArgument(`operations[${invalidIndex}] must have a process, an f and the outcome ok, fail or info`, fullUsage);
+  throw invalidArgument(
+    `operations[${invalidIndex}] must have a process, an f and the outcome ok, fail or info`,
+    fullUsage,
+  );
 }
 
 function isOperation(value: unknown): boolean {

@@ -11,11 +11,14 @@ export interface Span {
   readonly result: unknown;
   readonly from: number;
   readonly to: number;
-  readonly must: boolean;
+  readonly isRequired: boolean;
 }
 
 /** A reference model. `apply` returns the next state, or null if the result is impossible. States are JSON values. */
-export type ReferenceModel = { readonly initial: unknown; apply(state: unknown, span: Span): { state: unknown } | null };
+export type ReferenceModel = {
+  readonly initial: unknown;
+  apply(state: unknown, span: Span): { state: unknown } | null;
+};
 
 const isEqual = (a: unknown, b: unknown): boolean => JSON.stringify(a) === JSON.stringify(b);
 const stateIf = (condition: boolean, state: unknown): { state: unknown } | null => (condition ? { state } : null);
@@ -93,19 +96,23 @@ export function toSpans(events: readonly HistoryEvent[], length = events.length)
     const completionIndex = events.findIndex((other, position) => position > from && other.process === event.process);
     const end = completionIndex < 0 ? undefined : events[completionIndex];
     if (end?.type === 'fail') continue;
-    const must = end?.type === 'ok' && completionIndex < length;
+    const isRequired = end?.type === 'ok' && completionIndex < length;
     const hasResult = event.f === 'read' || event.f === 'dequeue';
     const result = end?.type === 'ok' && hasResult ? end.value : undefined;
-    const to = must ? completionIndex : Number.POSITIVE_INFINITY;
-    spans.push({ f: event.f, argument: event.value, result, from, to, must });
+    const to = isRequired ? completionIndex : Number.POSITIVE_INFINITY;
+    spans.push({ f: event.f, argument: event.value, result, from, to, isRequired });
   }
   return spans;
 }
 
 /** Whether the history of one object is linearizable. */
-export function isLinearizable(events: readonly HistoryEvent[], model: ReferenceModel, length = events.length): boolean {
+export function isLinearizable(
+  events: readonly HistoryEvent[],
+  model: ReferenceModel,
+  length = events.length,
+): boolean {
   const canLinearize = (rest: readonly Span[], state: unknown): boolean => {
-    if (rest.every((span) => !span.must)) return true;
+    if (rest.every((span) => !span.isRequired)) return true;
     return rest.some((span, i) => {
       if (rest.some((other) => other.to < span.from)) return false;
       const next = model.apply(state, span);
@@ -154,7 +161,12 @@ export function allInterleavings(operations: number): number[][] {
   return interleavings;
 }
 
-function createTemplate(f: string, argument: unknown, outcome: OperationTemplate['outcome'], result?: unknown): OperationTemplate {
+function createTemplate(
+  f: string,
+  argument: unknown,
+  outcome: OperationTemplate['outcome'],
+  result?: unknown,
+): OperationTemplate {
   return result === undefined ? { f, argument, outcome } : { f, argument, outcome, result };
 }
 
@@ -168,7 +180,11 @@ function createQueryTemplates(f: string, ...results: unknown[]): OperationTempla
 
 /** The operations to sample for each model. They use few values, so that they conflict often. */
 export const KINDS: Readonly<Record<string, readonly OperationTemplate[]>> = {
-  register: [...createQueryTemplates('read', null, 1, 2, 3), ...createMutationTemplates('write', 1, 2), createTemplate('write', 3, 'fail')],
+  register: [
+    ...createQueryTemplates('read', null, 1, 2, 3),
+    ...createMutationTemplates('write', 1, 2),
+    createTemplate('write', 3, 'fail'),
+  ],
   'cas-register': [
     ...createQueryTemplates('read', null, 1, 2),
     ...createMutationTemplates('write', 1, 2),
@@ -180,8 +196,16 @@ export const KINDS: Readonly<Record<string, readonly OperationTemplate[]>> = {
     ...createMutationTemplates('append', 1, 2),
     createTemplate('append', 1, 'fail'),
   ],
-  queue: [...createQueryTemplates('dequeue', null, 1, 2), ...createMutationTemplates('enqueue', 1, 2), createTemplate('enqueue', 1, 'fail')],
-  set: [...createQueryTemplates('read', [], [1], [2, 1]), ...createMutationTemplates('add', 1, 2), createTemplate('add', 2, 'fail')],
+  queue: [
+    ...createQueryTemplates('dequeue', null, 1, 2),
+    ...createMutationTemplates('enqueue', 1, 2),
+    createTemplate('enqueue', 1, 'fail'),
+  ],
+  set: [
+    ...createQueryTemplates('read', [], [1], [2, 1]),
+    ...createMutationTemplates('add', 1, 2),
+    createTemplate('add', 2, 'fail'),
+  ],
   lock: [
     ...createMutationTemplates('acquire', null, 'a'),
     ...createMutationTemplates('release', null, 'a'),

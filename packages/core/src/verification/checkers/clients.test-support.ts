@@ -13,7 +13,7 @@ interface InFlightOperation {
   readonly process: number;
   readonly kind: OperationTemplate;
   state: 'asked' | 'happened' | 'refused';
-  answer: unknown;
+  result: unknown;
 }
 
 /**
@@ -49,9 +49,9 @@ export function generateHistory(
   };
   const takeEffect = (operation: InFlightOperation): boolean => {
     const { f, argument } = operation.kind;
-    const next = model.apply(state, { f, argument, result: undefined, from: 0, to: 0, must: true });
+    const next = model.apply(state, { f, argument, result: undefined, from: 0, to: 0, isRequired: true });
     if (next === null) return false;
-    operation.answer = f === 'read' ? state : f === 'dequeue' ? ((state as unknown[])[0] ?? null) : argument;
+    operation.result = f === 'read' ? state : f === 'dequeue' ? ((state as unknown[])[0] ?? null) : argument;
     operation.state = 'happened';
     state = next.state;
     return true;
@@ -62,8 +62,10 @@ export function generateHistory(
     if (invokedCount < operations && running.length < clients && randomInt(2) === 0) {
       const template = kinds[randomInt(kinds.length)] as OperationTemplate;
       const uniqueArgument = typeof template.argument === 'string' ? `${invokedCount};` : invokedCount;
-      const kind = UNIQUE_ARGUMENT_FUNCTIONS.includes(template.f) ? { ...template, argument: uniqueArgument } : template;
-      const operation: InFlightOperation = { process: invokedCount++, kind, state: 'asked', answer: null };
+      const kind = UNIQUE_ARGUMENT_FUNCTIONS.includes(template.f)
+        ? { ...template, argument: uniqueArgument }
+        : template;
+      const operation: InFlightOperation = { process: invokedCount++, kind, state: 'asked', result: null };
       emit(operation, 'invoke', kind.argument);
       running.push(operation);
       continue;
@@ -80,7 +82,11 @@ export function generateHistory(
       emit(operation, 'info', operation.kind.argument);
       if (operation.state === 'asked') timedOut.push(operation);
     } else {
-      emit(operation, operation.state === 'happened' ? 'ok' : 'fail', operation.state === 'happened' ? operation.answer : operation.kind.argument);
+      emit(
+        operation,
+        operation.state === 'happened' ? 'ok' : 'fail',
+        operation.state === 'happened' ? operation.result : operation.kind.argument,
+      );
     }
   }
   return events;

@@ -1,13 +1,13 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import {
+  allInterleavings,
   buildHistory,
   isLinearizable,
   KINDS,
   type OperationTemplate,
   REFERENCE_MODELS,
   type ReferenceModel,
-  allInterleavings,
   toSpans,
 } from './brute-force.test-support.ts';
 import { createPicker, generateHistory, type RandomInt } from './clients.test-support.ts';
@@ -67,7 +67,8 @@ function expectAgreement(model: string, events: readonly HistoryEvent[], seen: V
   if (!isCorrect) expect.fail(`${model}: ${verdict.result}, brute force says otherwise\n${formatHistory(events)}`);
   if (verdict.violation === undefined) return;
   const { prefixLength } = verdict.violation;
-  const shortest = !isLinearizable(events, reference, prefixLength) && isLinearizable(events, reference, prefixLength - 1);
+  const shortest =
+    !isLinearizable(events, reference, prefixLength) && isLinearizable(events, reference, prefixLength - 1);
   if (!shortest) expect.fail(`${model}: ${prefixLength} is not the shortest prefix\n${formatHistory(events)}`);
   const complaint = validateOrder(verdict.violation, events, reference);
   if (complaint !== null) expect.fail(`${model}: ${complaint}\n${formatHistory(events)}`);
@@ -97,7 +98,7 @@ function validateOrder(
     if (order.slice(i + 1).some((other) => other.completedAt < invokedAt)) return `${subject} is not that of real time`;
   }
   for (const [process, span] of spanByProcess) {
-    if (span.must && !processes.includes(process)) return `${subject} lacks ${process}`;
+    if (span.isRequired && !processes.includes(process)) return `${subject} lacks ${process}`;
   }
   return null;
 }
@@ -226,7 +227,7 @@ describe.each(MODELS)('%s (L1)', (model) => {
     fc.assert(
       fc.property(randomHistory(model, 7), fc.constantFrom(hinted, plain), (events, chosenModel) => {
         const columns = toColumns(events, chosenModel, String);
-        const search = new KeySearch(events, columns, columns.events[0] as Int32Array, chosenModel, { widest: 0 });
+        const search = new KeySearch(events, columns, columns.events[0] as Int32Array, chosenModel, { maxBreadth: 0 });
         // Advance one configuration at a time, to check that an interrupted search resumes correctly.
         let found = search.run(1);
         for (let last = 2; found === null; last++) found = search.run(last);
@@ -234,7 +235,8 @@ describe.each(MODELS)('%s (L1)', (model) => {
         const reference = getReferenceModel(model);
         const end = found.type === 'invalid' ? (columns.completedAt[found.operation] as number) : events.length;
         const isCorrect =
-          isLinearizable(events, reference, end) && (found.type === 'valid' || !isLinearizable(events, reference, end + 1));
+          isLinearizable(events, reference, end) &&
+          (found.type === 'valid' || !isLinearizable(events, reference, end + 1));
         if (!isCorrect) expect.fail(`${model}: ${found.type} at ${end}\n${formatHistory(events)}`);
       }),
       { seed: 13, numRuns: RANDOM_RUNS },
@@ -253,7 +255,7 @@ describe.each(MODELS)('%s (L1)', (model) => {
         const columns = toColumns(events, plain, String);
         const searchWith = (options: SearchOptions): KeySearchResult | null =>
           new KeySearch(events, columns, columns.events[0] as Int32Array, plain, options).run(100_000);
-        const found = searchWith({ widest: 0, memory: 400 });
+        const found = searchWith({ maxBreadth: 0, memory: 400 });
         seen[found?.type ?? 'unknown']++;
         if (found === null || found.type === 'unknown') continue;
         expect(found, `seed ${seed}\n${formatHistory(events)}`).toEqual(searchWith({}));
@@ -343,6 +345,6 @@ test('the best-first search does not linearize an indeterminate operation before
   ).map(([process, type, f, value], index) => ({ index, process, type, f, key: '', value, time: index }));
   const model = modelNamed('append-log');
   const columns = toColumns(events, model, String);
-  const search = new KeySearch(events, columns, columns.events[0] as Int32Array, model, { widest: 0 });
+  const search = new KeySearch(events, columns, columns.events[0] as Int32Array, model, { maxBreadth: 0 });
   expect(search.run(1_000)).toEqual({ type: 'invalid', operation: 1 });
 });

@@ -24,24 +24,44 @@ function parseAndCatch(...lines: unknown[]): { code: string; message: string } {
 }
 
 const MALFORMED: [string, unknown[], RegExp][] = [
-  ['a completion without an invocation', [{ ...WRITE_EVENT, type: 'ok' }], /^line 1 completes .* never invoked: record/],
-  ['two open invocations', [WRITE_EVENT, { ...WRITE_EVENT, index: 1 }], /^line 2 invokes, but process 1 still .* of line 1 open/],
+  [
+    'a completion without an invocation',
+    [{ ...WRITE_EVENT, type: 'ok' }],
+    /^line 1 completes .* never invoked: record/,
+  ],
+  [
+    'two open invocations',
+    [WRITE_EVENT, { ...WRITE_EVENT, index: 1 }],
+    /^line 2 invokes, but process 1 still .* of line 1 open/,
+  ],
   ['an unknown type', [{ ...WRITE_EVENT, type: 'done' }], /^line 1 has the unknown type "done": use one of invoke, ok/],
   ['an unknown f', [{ ...WRITE_EVENT, f: 'sing' }], /^line 1 has the unknown f "sing": use one of read, write, cas/],
-  ['a completion of another key', [WRITE_EVENT, { ...WRITE_EVENT, index: 1, type: 'ok', key: 'b' }], /^line 2 .* make them the same/],
+  [
+    'a completion of another key',
+    [WRITE_EVENT, { ...WRITE_EVENT, index: 1, type: 'ok', key: 'b' }],
+    /^line 2 .* make them the same/,
+  ],
   [
     'a completion with another value',
     [WRITE_EVENT, { ...WRITE_EVENT, index: 1, type: 'ok', value: 2 }],
     /^line 2 .* repeat the value/,
   ],
-  ['a non-increasing index', [WRITE_EVENT, { ...WRITE_EVENT, process: 2 }], /^line 2 has index 0 after 0: put the events in order/],
+  [
+    'a non-increasing index',
+    [WRITE_EVENT, { ...WRITE_EVENT, process: 2 }],
+    /^line 2 has index 0 after 0: put the events in order/,
+  ],
   ['a cas of one value', [{ ...WRITE_EVENT, f: 'cas' }], /^line 1 is a cas without its two values: write \[old, new\]/],
   [
     'an f of another object',
     [WRITE_EVENT, { ...WRITE_EVENT, index: 1, process: 2, f: 'append' }],
     /^line 2 has the unknown f "append": use one of read, write, cas/,
   ],
-  ['a read without a result', [READ_EVENT, { ...READ_EVENT, index: 1, type: 'ok' }], /^line 2 completes a read without a value/],
+  [
+    'a read without a result',
+    [READ_EVENT, { ...READ_EVENT, index: 1, type: 'ok' }],
+    /^line 2 completes a read without a value/,
+  ],
   ['no process', [{ ...WRITE_EVENT, process: '' }], /^line 1 has no process/],
   ['no key', [{ ...WRITE_EVENT, key: {} }], /^line 1 has no key/],
   ['no time', [{ ...WRITE_EVENT, time: null }], /^line 1 has no time/],
@@ -71,7 +91,9 @@ test('the checker rejects unpaired events, and names the position (H2)', () => {
 test('a process may continue after an operation of unknown outcome (H3)', () => {
   const info = { ...WRITE_EVENT, index: 1, type: 'info' };
   const next = { ...WRITE_EVENT, index: 2, value: 2 };
-  const lines = [WRITE_EVENT, info, next, { ...next, index: 3, type: 'ok' }].map((line) => JSON.stringify(line)).join('\n');
+  const lines = [WRITE_EVENT, info, next, { ...next, index: 3, type: 'ok' }]
+    .map((line) => JSON.stringify(line))
+    .join('\n');
   expect(checkLinearizable(parseHistory(lines)).operations.write).toEqual({ ok: 1, fail: 0, info: 1 });
 });
 

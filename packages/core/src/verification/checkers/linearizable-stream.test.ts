@@ -74,7 +74,10 @@ test('a read that matches the current state is linearized earlier if a later res
   const historyEndingWith = (value: number): HistoryEvent[] => history(...steps, [6, 'ok', 'read', value]);
   for (const value of [-1, 0, 1, 2]) {
     const expected = checkLinearizable(historyEndingWith(value), { model: 'counter' }).result;
-    expect(feedEvents(historyEndingWith(value), new LinearizabilityChecker('counter')).verdict().result, `${value}`).toBe(expected);
+    expect(
+      feedEvents(historyEndingWith(value), new LinearizabilityChecker('counter')).verdict().result,
+      `${value}`,
+    ).toBe(expected);
   }
   expect(checkLinearizable(historyEndingWith(1), { model: 'counter' }).result).toBe('valid');
 });
@@ -84,9 +87,13 @@ test('an operation that is open for too long makes the verdict unknown, but hide
   for (let i = 1; i <= 50; i++) events.push([1, 'invoke', 'write', i], [1, 'ok', 'write', i]);
   events.push([9, 'ok', 'read', 0], [2, 'invoke', 'read'], [2, 'ok', 'read', 50]);
   const options = { maxOpenReturns: 10 };
-  expect(feedEvents(history(...events), new LinearizabilityChecker('register', options)).verdict().result).toBe('unknown');
+  expect(feedEvents(history(...events), new LinearizabilityChecker('register', options)).verdict().result).toBe(
+    'unknown',
+  );
   events.push([2, 'invoke', 'read'], [2, 'ok', 'read', 49]);
-  expect(feedEvents(history(...events), new LinearizabilityChecker('register', options)).verdict().result).toBe('invalid');
+  expect(feedEvents(history(...events), new LinearizabilityChecker('register', options)).verdict().result).toBe(
+    'invalid',
+  );
 });
 
 test('the memory does not grow with the length of the history (L6)', () => {
@@ -130,9 +137,19 @@ test('a stream without events, or without successes, is not valid (D5)', () => {
 });
 
 test('the model is inferred from the operations, and errors name the event', () => {
-  const counterHistory = history([1, 'invoke', 'add', 2], [1, 'ok', 'add', 2], [1, 'invoke', 'read'], [1, 'ok', 'read', 3]);
+  const counterHistory = history(
+    [1, 'invoke', 'add', 2],
+    [1, 'ok', 'add', 2],
+    [1, 'invoke', 'read'],
+    [1, 'ok', 'read', 3],
+  );
   expect(feedEvents(counterHistory).verdict()).toMatchObject({ result: 'invalid', model: 'counter' });
-  const setHistory = history([1, 'invoke', 'add', 2], [1, 'ok', 'add', 2], [1, 'invoke', 'read'], [1, 'ok', 'read', [2]]);
+  const setHistory = history(
+    [1, 'invoke', 'add', 2],
+    [1, 'ok', 'add', 2],
+    [1, 'invoke', 'read'],
+    [1, 'ok', 'read', [2]],
+  );
   expect(feedEvents(setHistory).verdict()).toMatchObject({ result: 'valid', model: 'set' });
   expect(() => feedEvents(history([1, 'invoke', 'append', 2], [2, 'invoke', 'write', 1]))).toThrow(
     /^the event at position 1 has the unknown f "write"/,

@@ -89,8 +89,8 @@ export class LinearizabilityChecker {
     if (this.#model === null) {
       this.#inference.add(event, position, this.#where);
       this.#bufferedEvents.push(event);
-      const { certain } = this.#inference;
-      if (certain !== null) this.#setModel(certain);
+      const { finalModel } = this.#inference;
+      if (finalModel !== null) this.#setModel(finalModel);
     } else {
       assert(invocation < position, 'a completion follows its invocation');
       this.#consume(event, this.#model);

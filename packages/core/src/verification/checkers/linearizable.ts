@@ -114,7 +114,7 @@ export function checkLinearizable(rawHistory: readonly HistoryEvent[], options: 
   const ok = Object.values(operations).reduce((sum, each) => sum + each.ok, 0);
   const [firstUndecided] = undecided;
   const limit =
-    firstUndecided?.lacks === 'states'
+    firstUndecided?.exhausted === 'states'
       ? `${resolveMaxStates(columns.events[firstUndecided.key] as Int32Array, options.maxStates)} states`
       : null;
   const undecidedKeys = undecided.map(({ key }) => columns.keys[key] as string);
@@ -156,7 +156,7 @@ function buildViolation(
   const first = operationAt(operation);
   assert(Number.isFinite(first.completedAt), 'only an operation that returned can be impossible to place');
   const maxStates = resolveMaxStates(events, options.maxStates);
-  const order = new KeyHistory(history, columns, events, model, maxStates).orderBefore(operation);
+  const order = new KeyHistory(history, columns, events, model, maxStates).linearizeBefore(operation);
   const violation = {
     key: first.key,
     prefixLength: first.completedAt + 1,

@@ -30,7 +30,9 @@ test.each([1, 2, 3])('checking a log with 50 concurrent clients takes few states
 
 test.each([1, 2, 3])('a read that misses an append is detected among 50 clients, seed %i', (seed) => {
   const events = textLog(createPicker(seed), 50, 10, 1_000);
-  const longReads = events.filter(({ type, f, value }) => type === 'ok' && f === 'get' && `${value}`.split('y').length > 4);
+  const longReads = events.filter(
+    ({ type, f, value }) => type === 'ok' && f === 'get' && `${value}`.split('y').length > 4,
+  );
   const victim = longReads[Math.floor(longReads.length / 2)] as HistoryEvent;
   const value = `${victim.value}`.replace(/yx[^y]*y/, 'y');
   const alteredEvents = events.map((event) => (event === victim ? { ...event, value } : event));
@@ -79,18 +81,21 @@ test('a log to which 50 clients append is checked using the order that reads rev
   });
 });
 
-test.each(['first', 'last'])('an obvious violation that comes %s is found without solving a hard key (L8)', (position) => {
-  const call = { index: 0, process: 99, f: 'dequeue', key: 'plain', time: 0 };
-  const obviousViolation: HistoryEvent[] = [
-    { ...call, type: 'invoke', value: null },
-    { ...call, type: 'ok', value: 'ghost' },
-  ];
-  const hardHistory = hardQueueHistory('difficult', 12, 0);
-  const events = position === 'first' ? [...obviousViolation, ...hardHistory] : [...hardHistory, ...obviousViolation];
-  const verdict = checkLinearizable(events.map((event, index) => ({ ...event, index })));
-  expect(verdict).toMatchObject({ result: 'invalid', violation: { key: 'plain' } });
-  expect(verdict.states).toBeLessThan(30_000);
-});
+test.each(['first', 'last'])(
+  'an obvious violation that comes %s is found without solving a hard key (L8)',
+  (position) => {
+    const call = { index: 0, process: 99, f: 'dequeue', key: 'plain', time: 0 };
+    const obviousViolation: HistoryEvent[] = [
+      { ...call, type: 'invoke', value: null },
+      { ...call, type: 'ok', value: 'ghost' },
+    ];
+    const hardHistory = hardQueueHistory('difficult', 12, 0);
+    const events = position === 'first' ? [...obviousViolation, ...hardHistory] : [...hardHistory, ...obviousViolation];
+    const verdict = checkLinearizable(events.map((event, index) => ({ ...event, index })));
+    expect(verdict).toMatchObject({ result: 'invalid', violation: { key: 'plain' } });
+    expect(verdict.states).toBeLessThan(30_000);
+  },
+);
 
 test('the earliest violation across keys is reported', () => {
   const call = { index: 0, process: 0, f: 'dequeue', time: 0 };

@@ -25,7 +25,9 @@ export function runCount(defaultCount: number): number {
 
 /** Parameters for fast-check: a fixed seed by default, and a random one if POLDER_RANDOM_HISTORIES is set. */
 export function propertyOptions(defaultCount: number): { numRuns: number; seed?: number } {
-  return process.env['POLDER_RANDOM_HISTORIES'] === undefined ? { numRuns: defaultCount, seed: 1 } : { numRuns: runCount(defaultCount) };
+  return process.env['POLDER_RANDOM_HISTORIES'] === undefined
+    ? { numRuns: defaultCount, seed: 1 }
+    : { numRuns: runCount(defaultCount) };
 }
 
 /** Test timeout, raised to an hour if POLDER_RANDOM_HISTORIES is set. */

@@ -117,7 +117,8 @@ export function whyAmbiguous(operations: readonly RecordedOperation[]): string |
 export function whyInconclusive(operations: readonly RecordedOperation[]): string | null {
   const successful = operations.filter(({ outcome }) => outcome === 'ok');
   if (successful.length === 0) return 'no operation succeeded: run for longer';
-  if (successful.every(({ f }) => f === 'write')) return 'no read succeeded, so nothing shows what the writes did: add reads';
+  if (successful.every(({ f }) => f === 'write'))
+    return 'no read succeeded, so nothing shows what the writes did: add reads';
   return null;
 }
 

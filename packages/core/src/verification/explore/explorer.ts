@@ -233,7 +233,7 @@ export class Explorer<State, Action> {
    */
   #walkTo(stateId: number): Walk<State, Action> {
     const stateIds: number[] = [];
-    for (let at = stateId; at !== NONE; at = this.#visited.parentOf(at)) stateIds.unshift(at);
+    for (let at = stateId; at !== NONE; at = this.#visited.getParent(at)) stateIds.unshift(at);
     const hasId = (state: State, wantedId: number) => this.#visited.find(this.#encoding(state)) === wantedId;
     const start = this.#model.initial().find((state) => hasId(state, stateIds[0] ?? NONE));
     let state = defined(start, 'a walk begins in an initial state');

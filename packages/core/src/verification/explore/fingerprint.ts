@@ -9,7 +9,7 @@ export class Fingerprint {
   low = 0;
   high = 0;
 
-  of(encoding: Encoding): void {
+  compute(encoding: Encoding): void {
     let a = 0x243f6a88 ^ encoding.length;
     let b = 0x13198a2e;
     for (let i = 0; i < encoding.length; i++) {

@@ -261,7 +261,9 @@ export class LocalStates<Message> {
     local.sends = local.sends.filter((held) => !ready(held));
     // Entries are applied in index order, so one that waits holds back those after it.
     const firstWaiting = local.applies.findIndex((held) => !ready(held));
-    const applied = local.applies.slice(0, firstWaiting === -1 ? local.applies.length : firstWaiting).map((held) => held.entry);
+    const applied = local.applies
+      .slice(0, firstWaiting === -1 ? local.applies.length : firstWaiting)
+      .map((held) => held.entry);
     local.applies = local.applies.slice(applied.length);
     local.view = { ...local.view, applied: [...local.view.applied, ...applied] };
     return applied.at(-1)?.index ?? 0;

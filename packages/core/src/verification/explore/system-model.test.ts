@@ -156,7 +156,10 @@ describe('a custom protocol that only implements the Replica interface', () => {
 
   it('exposes a vote that is sent before it is durable only if persists are delayed (E16)', () => {
     const bounds = { timeouts: 3, crashes: 3 };
-    expect(exploreSystem(election({ waitsForItsDisk: false }), bounds)).toMatchObject({ complete: true, violation: null });
+    expect(exploreSystem(election({ waitsForItsDisk: false }), bounds)).toMatchObject({
+      complete: true,
+      violation: null,
+    });
     const { violation } = exploreSystem(election({ waitsForItsDisk: false }), { ...bounds, persists: 'delayed' });
     expect(violation?.property).toBe('one leader');
   });

@@ -25,8 +25,8 @@ describe('the set of visited states', () => {
       });
       expect(visited.size).toBe(all.length);
       expect(all.every((encoding, i) => visited.find(encoding) === i)).toBe(true);
-      expect(visited.parentOf(0)).toBe(NONE);
-      expect(visited.parentOf(20_001)).toBe(10_000);
+      expect(visited.getParent(0)).toBe(NONE);
+      expect(visited.getParent(20_001)).toBe(10_000);
     }
   });
 
@@ -50,7 +50,7 @@ describe('a fingerprint', () => {
     const count = 300_000;
     const [low, high, both] = [new Set<number>(), new Set<number>(), new Set<string>()];
     for (const encoding of createEncodings(count)) {
-      fingerprint.of(encoding);
+      fingerprint.compute(encoding);
       low.add(fingerprint.low);
       high.add(fingerprint.high);
       both.add(`${fingerprint.low} ${fingerprint.high}`);
@@ -68,7 +68,7 @@ describe('a fingerprint', () => {
     const fingerprints = new Set<string>();
     for (let i = 0; i < 1 << 12; i++) {
       const digits = [i & 15, (i >> 4) & 15, i >> 8];
-      fingerprint.of(digits.map((digit) => (digit << 28) >>> 0));
+      fingerprint.compute(digits.map((digit) => (digit << 28) >>> 0));
       fingerprints.add(`${fingerprint.low}`).add(`h${fingerprint.high}`);
     }
     expect(fingerprints.size).toBe(2 << 12);
@@ -77,7 +77,7 @@ describe('a fingerprint', () => {
   it('depends on every element, on the length, and on the order (E10)', () => {
     const fingerprints = [[], [0], [0, 0], [1, 2], [2, 1], [1, 3]].map((bytes) => {
       const fingerprint = new Fingerprint();
-      fingerprint.of(Uint8Array.from(bytes));
+      fingerprint.compute(Uint8Array.from(bytes));
       return `${fingerprint.low} ${fingerprint.high}`;
     });
     expect(new Set(fingerprints).size).toBe(fingerprints.length);

@@ -13,7 +13,7 @@ export interface Visited {
   /** Adds the state that the last `find` did not find. */
   append(parent: number): void;
   /** Returns the id of the state from which this one was discovered, or NONE for an initial state. */
-  parentOf(state: number): number;
+  getParent(state: number): number;
 }
 
 const STATES_PER_PAGE = 1 << 14;
@@ -48,7 +48,7 @@ export class VisitedFingerprints implements Visited {
   }
 
   find(encoding: Encoding): number {
-    this.#fingerprint.of(encoding);
+    this.#fingerprint.compute(encoding);
     const { low, high } = this.#fingerprint;
     const mask = this.#slots.length - 1;
     let slot = low & mask;
@@ -77,7 +77,7 @@ export class VisitedFingerprints implements Visited {
     if (this.#size * 10 > this.#slots.length * 7) this.#grow();
   }
 
-  parentOf(state: number): number {
+  getParent(state: number): number {
     return this.#field(state, 2) - 1;
   }
 
@@ -129,7 +129,7 @@ export class VisitedEncodings implements Visited {
     this.#memoryBytes += this.#lastEncoding.length * 2 + 8;
   }
 
-  parentOf(state: number): number {
+  getParent(state: number): number {
     return defined(this.#parents[state], 'the state was added');
   }
 }

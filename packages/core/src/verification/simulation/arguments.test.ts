@@ -27,13 +27,19 @@ describe('an invalid argument is rejected with a usage example', () => {
     ['groups[0] must be a list, and is missing', () => threeMembers.partition()],
     ['groups[1][0] must be a member id from 1 to 3', () => threeMembers.partition([1], [4])],
     ['weather lacks latency', () => threeMembers.setWeather(asInvalid({ lossPerMillion: 5 }))],
-    ['request.key must be a Uint8Array', () => threeMembers.propose(1, asInvalid({ type: 'put', key: 'x', value: '1' }))],
+    [
+      'request.key must be a Uint8Array',
+      () => threeMembers.propose(1, asInvalid({ type: 'put', key: 'x', value: '1' })),
+    ],
     ['fault.type must be one of', () => simulation.applyFault(threeMembers, asInvalid('crash'))],
     ['options.replicas must be a protocol', () => scenario({ replicas: asInvalid(3) })],
     ['and is a promise', () => scenario({ replicas: asInvalid(Promise.resolve()) })],
     ['options has no field "faults"', () => scenario(asInvalid({ replicas: raft(3), faults: [crash()] }))],
     ['workload must be a workload', () => base.workload(asInvalid(kv))],
-    ['faults[0] must be a fault, such as crash() or network.any(), and is a function', () => base.faults(asInvalid(crash))],
+    [
+      'faults[0] must be a fault, such as crash() or network.any(), and is a function',
+      () => base.faults(asInvalid(crash)),
+    ],
     ['faults[0] must be a fault, such as crash() or network.any(), and is a list', () => swarm(asInvalid([crash()]))],
     ['invariants[0] must be an object with name and holds', () => base.always(asInvalid('rule'))],
     ['predicate must be a function', () => base.sometimes('seen', asInvalid())],
@@ -87,15 +93,18 @@ describe('a partition', () => {
     expect(fiveMembers.leader()).toBe(0);
   });
 
-  it.each([1, 2, 3, 4, 5, 6])('a random partition has two sides, and only the larger has a leader (seed %i)', (seed) => {
-    const fiveMembers = cluster(5, { seed });
-    fiveMembers.run(seconds(1));
-    const groups = fiveMembers.partitionRandomly();
-    const [smaller = [], larger = []] = groups.toSorted((a, b) => a.length - b.length);
-    fiveMembers.run(seconds(2));
-    expect(smaller).not.toEqual([]);
-    expect(groups.flat().toSorted((a, b) => a - b)).toEqual(fiveMembers.ids);
-    expect(larger).toContain(fiveMembers.leader());
-    expect(cluster(5, { seed }).partitionRandomly()).toEqual(groups);
-  });
+  it.each([1, 2, 3, 4, 5, 6])(
+    'a random partition has two sides, and only the larger has a leader (seed %i)',
+    (seed) => {
+      const fiveMembers = cluster(5, { seed });
+      fiveMembers.run(seconds(1));
+      const groups = fiveMembers.partitionRandomly();
+      const [smaller = [], larger = []] = groups.toSorted((a, b) => a.length - b.length);
+      fiveMembers.run(seconds(2));
+      expect(smaller).not.toEqual([]);
+      expect(groups.flat().toSorted((a, b) => a - b)).toEqual(fiveMembers.ids);
+      expect(larger).toContain(fiveMembers.leader());
+      expect(cluster(5, { seed }).partitionRandomly()).toEqual(groups);
+    },
+  );
 });

@@ -62,13 +62,16 @@ export function requirePlainJson(value: unknown, name: string, usage: string): v
   if (invalidPart === null) return;
   const path = name + invalidPart.path.slice(0, PATH_MAX).join('') + (invalidPart.path.length > PATH_MAX ? ' …' : '');
   const why = `${usage} it, but it would not survive JSON serialization`;
-  throw new ScenarioError('NotPlainJson', `${path}: ${invalidPart.what}. ${why}: use ${invalidPart.instead}`);
+  throw new ScenarioError(
+    'NotPlainJson',
+    `${path}: ${invalidPart.description}. ${why}: use ${invalidPart.replacement}`,
+  );
 }
 
 function describeValue(value: unknown): string {
   if (isPromise(value)) return 'a promise';
   const invalidPart = findNonJson(value);
-  if (invalidPart !== null && invalidPart.path.length === 0) return invalidPart.what;
+  if (invalidPart !== null && invalidPart.path.length === 0) return invalidPart.description;
   const text = invalidPart === null ? JSON.stringify(value) : 'an object';
   return text.length > 80 ? `${text.slice(0, 80)} …` : text;
 }
@@ -76,8 +79,8 @@ function describeValue(value: unknown): string {
 /** The first part of a value that is not plain JSON. */
 interface NonJsonPart {
   readonly path: string[];
-  readonly what: string;
-  readonly instead: string;
+  readonly description: string;
+  readonly replacement: string;
 }
 
 const PATH_MAX = 8;
@@ -114,7 +117,10 @@ function findNonJsonInObject(value: object, depth: number): NonJsonPart | null {
   // Avoid comparing with `Object.prototype`, because test runners use several realms.
   if (prototype !== null && Object.getPrototypeOf(prototype) !== null) {
     const name = value.constructor?.name || 'class instance';
-    return createNonJsonPart(/^[AEIOU]/.test(name) ? `an ${name}` : `a ${name}`, REPLACEMENTS[name] ?? 'a plain object');
+    return createNonJsonPart(
+      /^[AEIOU]/.test(name) ? `an ${name}` : `a ${name}`,
+      REPLACEMENTS[name] ?? 'a plain object',
+    );
   }
   for (const name of Object.keys(value)) {
     const invalidPart = findNonJson((value as Readonly<Record<string, unknown>>)[name], depth + 1);
@@ -129,8 +135,8 @@ const REPLACEMENTS: Readonly<Record<string, string>> = {
   Date: 'its number of milliseconds',
 };
 
-function createNonJsonPart(what: string, instead: string): NonJsonPart {
-  return { path: [], what, instead };
+function createNonJsonPart(description: string, replacement: string): NonJsonPart {
+  return { path: [], description, replacement };
 }
 
 function prependPath(name: string, invalidPart: NonJsonPart): NonJsonPart {

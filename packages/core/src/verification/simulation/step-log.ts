@@ -78,7 +78,10 @@ export class StepLog {
     const packed = this.#value(index, 2);
     const frameKind = packed % FRAME_KIND_LIMIT;
     const packedIds = Math.floor(packed / FRAME_KIND_LIMIT);
-    const kind = defined(KINDS.get(Math.floor(packedIds / (MEMBER_LIMIT * MEMBER_LIMIT))), 'a logged step is of a known kind');
+    const kind = defined(
+      KINDS.get(Math.floor(packedIds / (MEMBER_LIMIT * MEMBER_LIMIT))),
+      'a logged step is of a known kind',
+    );
     assert(kind !== 'timer', 'timers are not logged');
     return {
       timeUs: this.#value(index, 0),

@@ -99,7 +99,8 @@ export class Timeline<Types extends ProtocolTypes> implements Strand {
     const nearest = this.#findCheckpoint(event);
     const seeksBackward = event < this.event || (event === this.event && !this.#isAtEvent);
     if (seeksBackward || nearest.event > this.event) this.#load(nearest);
-    const stopBefore = seeksBackward && event - this.event > 2 * RECENT_CHECKPOINT_DISTANCE ? event - RECENT_CHECKPOINT_DISTANCE : 0;
+    const stopBefore =
+      seeksBackward && event - this.event > 2 * RECENT_CHECKPOINT_DISTANCE ? event - RECENT_CHECKPOINT_DISTANCE : 0;
     while (this.event < event && this.#step()) {
       if (this.event === stopBefore && this.#recentCheckpoint?.event !== stopBefore)
         this.#recentCheckpoint = this.#takeCheckpoint(false);

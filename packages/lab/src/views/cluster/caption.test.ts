@@ -5,14 +5,17 @@ import { toPlainText as text } from '../../ring/names.tsx';
 import { cutBetween, getRiver } from '../../ring/river.ts';
 import { sideLabelShapes } from '../../ring/sides.ts';
 import { DARE_SETUP } from '../../run/dare.ts';
-import { enterView } from '../../run/entering.ts';
+import { enterView } from '../../run/enter-view.ts';
 import { findLeader, type Scene } from '../../run/scene.ts';
 import { FIRST_SETUP } from '../../run/setup.ts';
 import type { RunStore } from '../../run/store.ts';
 import { listActions } from './actions.ts';
 import { buildCaption, buildNarration, withWaitingWrites } from './caption.ts';
 
-async function collectCaptions(userAction: (run: RunStore, scene: Scene) => void, setup = FIRST_SETUP): Promise<string[]> {
+async function collectCaptions(
+  userAction: (run: RunStore, scene: Scene) => void,
+  setup = FIRST_SETUP,
+): Promise<string[]> {
   const { run, settle } = newRun();
   run.begin(setup);
   await settle();

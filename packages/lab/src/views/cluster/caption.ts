@@ -13,7 +13,20 @@ export interface Caption {
   readonly isWin?: boolean;
 }
 
-export const NUMBER_WORDS = ['no', 'one', 'two', 'three', 'four', 'five', 'six', 'seven', 'eight', 'nine', 'ten', 'eleven'];
+export const NUMBER_WORDS = [
+  'no',
+  'one',
+  'two',
+  'three',
+  'four',
+  'five',
+  'six',
+  'seven',
+  'eight',
+  'nine',
+  'ten',
+  'eleven',
+];
 
 /** Number of recent history events that are searched for pending writes. */
 const RECENT_EVENTS = 64;
@@ -79,13 +92,15 @@ function describeNoQuorum({ members, majority }: Scene, up: readonly SceneMember
 
 function describeIsolatedLeader(scene: Scene, isolated: SceneMember, leader: SceneMember | null): Caption {
   const reachable = scene.members.filter(({ id }) => id !== isolated.id && isolated.reaches.includes(id));
-  const audience = reachable.length === 0 ? ['nobody can hear it.'] : ['only ', ...listNames(reachable), ' can hear it.'];
+  const audience =
+    reachable.length === 0 ? ['nobody can hear it.'] : ['only ', ...listNames(reachable), ' can hear it.'];
   const isCut = scene.cuts.length > 0;
   const main = [isCut ? 'The network is cut. ' : '', isolated.id, ' still thinks it leads, but ', ...audience];
   const waits = isolated.log.find(({ isSaved }) => !isSaved);
   const uncommittedText =
     waits === undefined ? '' : `${formatWrite(waits.text)} lacks a majority, so ${isolated.name} does not confirm it. `;
-  if (leader !== null) return { main, more: [`${uncommittedText}Across the water, `, leader.id, ' has a majority and leads.'] };
+  if (leader !== null)
+    return { main, more: [`${uncommittedText}Across the water, `, leader.id, ' has a majority and leads.'] };
   const others = partitionGroups(scene.members.length, scene.cuts).find((group) => group.length >= scene.majority);
   const rest =
     others === undefined
@@ -117,7 +132,10 @@ function describeLeader(scene: Scene, leader: SceneMember): Caption {
     };
   }
   if (followers.length + 1 < majority) {
-    const main = [leader.id, ` has ${NUMBER_WORDS[leader.votes.length]} ${voteNoun(leader)}s, a majority. Now it leads.`];
+    const main = [
+      leader.id,
+      ` has ${NUMBER_WORDS[leader.votes.length]} ${voteNoun(leader)}s, a majority. Now it leads.`,
+    ];
     return { main, more: ['It tells the others before they lose patience, too.'], isWin: true };
   }
   const partitionCaption = describePartition(scene, leader);

@@ -3,7 +3,7 @@ import { defined } from '@polder/core';
 import { formatTrace } from '@polder/core/simulation';
 import type { AnyScenario } from '../../engine/engine.ts';
 import { loadEngine } from '../../engine/prepare-run.ts';
-import type { SearchResponse, SearchRequest } from '../zoo/search.ts';
+import type { SearchRequest, SearchResponse } from '../zoo/search.ts';
 import type { ShrunkRun } from '../zoo/trials.ts';
 import type { HuntTarget } from './seed-hunt.ts';
 

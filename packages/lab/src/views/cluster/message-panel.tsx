@@ -1,6 +1,6 @@
 /** The panel for a selected message: its content, its sender's state, and four ways to change its delivery. */
 import type { JSX } from 'preact';
-import { ActionButton } from '../../page/act.tsx';
+import { ActionButton } from '../../page/action-button.tsx';
 import { Sentence } from '../../ring/names.tsx';
 import { type Fact, latest } from '../../run/recording.ts';
 import { memberName, type Scene, type SceneFlight } from '../../run/scene.ts';
@@ -39,7 +39,7 @@ export function MessagePanel({ run, scene, flight }: MessagePanelProps): JSX.Ele
             onClick={() => overrideDelivery(run, flight, arrivesUs)}
           />
         ))}
-        <ActionButton icon="back" label="Back" shortcut="Escape" onClick={() => (run.pick.value = '')} />
+        <ActionButton icon="back" label="Back" shortcut="Escape" onClick={() => (run.selection.value = '')} />
       </div>
     </>
   );
@@ -80,7 +80,7 @@ const DELAY_LATENCIES = 6;
 function deliveryActions({ recording, atUs }: RunStore, { arrivesUs, isLost, copy }: SceneFlight) {
   const dueUs = arrivesUs[copy];
   if (dueUs === undefined || isLost) return [];
-  const typicalUs = Math.round(recording?.typicalUs ?? 0);
+  const typicalUs = Math.round(recording?.typicalLatencyUs ?? 0);
   return [
     { icon: 'drop', label: 'Drop it', shortcut: 'D', arrivesUs: [] },
     { icon: 'clock', label: 'Delay it', shortcut: 'Z', arrivesUs: [dueUs + DELAY_LATENCIES * typicalUs] },
@@ -93,6 +93,6 @@ function overrideDelivery(run: RunStore, flight: SceneFlight, arrivesUs: readonl
   const { from, to, copy } = flight;
   const dueUs = flight.arrivesUs[copy];
   if (dueUs !== undefined) run.change({ type: 'message', from, to, dueUs, arrivesUs });
-  run.pick.value = '';
+  run.selection.value = '';
   run.play();
 }

@@ -2,7 +2,7 @@
 import './plain.css';
 import type { JSX } from 'preact';
 import { useEffect } from 'preact/hooks';
-import { ActionButton } from '../../page/act.tsx';
+import { ActionButton } from '../../page/action-button.tsx';
 import type { ViewProps } from '../../page/views.ts';
 import type { Scene } from '../../run/scene.ts';
 import { focusedMember, listActions } from './actions.ts';

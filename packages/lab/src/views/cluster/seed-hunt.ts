@@ -34,7 +34,7 @@ export class SeedHunt {
         run.notice.value = `The hunt has failed: ${message}`;
       };
       return {
-        ask: (request, onResponse) => {
+        request: (request, onResponse) => {
           worker.onmessage = ({ data }) => onResponse(data);
           worker.postMessage(request);
         },

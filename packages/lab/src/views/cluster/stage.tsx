@@ -16,8 +16,8 @@ export function Stage({ run }: ViewProps): JSX.Element {
   return (
     <Ring
       scene={scene === null || isPlain ? scene : withWaitingWrites(scene, run.recording)}
-      labelsSides={!isPlain}
-      picked={run.pick.value}
+      showsSideLabels={!isPlain}
+      selectedMessageId={run.selection.value}
       isStill={!run.isPlaying.value}
       onReplica={(member) => (scene?.members[member - 1]?.up === true ? run.stop(member) : run.start(member))}
       onLink={toggleLink}
@@ -25,7 +25,7 @@ export function Stage({ run }: ViewProps): JSX.Element {
       onHeal={() => run.cut([])}
       onMessage={(flight) => {
         run.pause();
-        run.pick.value = String(flight);
+        run.selection.value = String(flight);
       }}
     />
   );

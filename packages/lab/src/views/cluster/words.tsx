@@ -1,10 +1,10 @@
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import { ActionButton } from '../../page/act.tsx';
+import { ActionButton } from '../../page/action-button.tsx';
 import type { ViewProps } from '../../page/views.ts';
 import { Sentence } from '../../ring/names.tsx';
 import type { Recording } from '../../run/recording.ts';
-import { type Scene, replaceIdsWithNames } from '../../run/scene.ts';
+import { replaceIdsWithNames, type Scene } from '../../run/scene.ts';
 import { PROTOCOLS } from '../../run/setup.ts';
 import { listActions } from './actions.ts';
 import { buildCaption, buildNarration, withWaitingWrites } from './caption.ts';
@@ -18,7 +18,7 @@ export function Words({ run }: ViewProps): JSX.Element | null {
   const isNarrated = course === 'calm' && !PROTOCOLS[protocol].isPlain;
   useEffect(() => (isNarrated ? run.narrate(buildNarration) : undefined), [isNarrated]);
   if (scene === null || scene.members.length === 0) return <div class="caption" />;
-  const flight = scene.flights.find(({ id }) => String(id) === run.pick.value);
+  const flight = scene.flights.find(({ id }) => String(id) === run.selection.value);
   if (flight !== undefined) return <MessagePanel run={run} scene={scene} flight={flight} />;
   const { recording } = run;
   if (recording !== null && recording.ending !== null && scene.atUs >= recording.endUs)
@@ -100,7 +100,12 @@ function Ending({ run, ending }: ViewProps & { readonly ending: NonNullable<Reco
           }}
         />
         {violation !== null && (
-          <ActionButton icon="link" label="See why" shortcut="Enter" onClick={() => (location.hash = run.address('runs'))} />
+          <ActionButton
+            icon="link"
+            label="See why"
+            shortcut="Enter"
+            onClick={() => (location.hash = run.address('runs'))}
+          />
         )}
       </div>
       <Explanation run={run} />

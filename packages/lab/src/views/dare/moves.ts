@@ -1,5 +1,5 @@
 /** The buttons available in the Dare, the lab's opening challenge. */
-import type { ActionButtonProps } from '../../page/act.tsx';
+import type { ActionButtonProps } from '../../page/action-button.tsx';
 import { partitionGroups } from '../../ring/river.ts';
 import { DARE_BUG, DARE_SETUP, WRITERS } from '../../run/dare.ts';
 import { findLeader, type Scene } from '../../run/scene.ts';

@@ -67,7 +67,10 @@ export function captionAt(recording: Recording, scene: Scene, score: Score, hasB
   const loss = recentLosses(scene, score).at(-1);
   if (loss !== undefined) {
     const rollbackText = `The number is back at ${loss.read}. `;
-    return { words: [rollbackText, loss.member, ` said “${loss.value} is saved” before a majority had a copy.`], stillS: 4 };
+    return {
+      words: [rollbackText, loss.member, ` said “${loss.value} is saved” before a majority had a copy.`],
+      stillS: 4,
+    };
   }
   const selfStopped = members.find(({ id, up, atUs }) => {
     if (up || scene.atUs > atUs + NEWS_US) return false;

@@ -1,7 +1,7 @@
 /** The first screen: five computers keep one number, and the visitor tries to make them lose it. */
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import { ActionButton } from '../../page/act.tsx';
+import { ActionButton } from '../../page/action-button.tsx';
 import { share } from '../../page/share.ts';
 import type { View, ViewProps } from '../../page/views.ts';
 import { Sentence, toPlainText } from '../../ring/names.tsx';
@@ -22,7 +22,7 @@ function Stage({ run }: ViewProps): JSX.Element {
   return (
     <Ring
       scene={scene === null || recording === null ? null : dareScene(scene, scoreAt(recording, scene.atUs))}
-      labelsSides
+      showsSideLabels
       onReplica={(member) => (scene?.members[member - 1]?.up === true ? stop(run, member) : run.start(member))}
       onCut={(links) => run.cut(links)}
       onHeal={() => run.cut([])}

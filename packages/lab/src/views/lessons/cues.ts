@@ -97,7 +97,9 @@ export function isSaved({ members }: Scene, value: number): boolean {
 
 /** Returns when a value was saved, or infinity if it was not. */
 export function savedAtUs({ moments }: Recording, value: number): number {
-  return moments.find((each) => each.type === 'saved' && each.text === entryText(value))?.atUs ?? Number.POSITIVE_INFINITY;
+  return (
+    moments.find((each) => each.type === 'saved' && each.text === entryText(value))?.atUs ?? Number.POSITIVE_INFINITY
+  );
 }
 
 /** Whether the write of this value has been acknowledged to its client. */

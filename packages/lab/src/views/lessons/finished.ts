@@ -1,5 +1,5 @@
 /** Tracks which lessons the user has finished, in localStorage. */
-import { readStored, writeStored } from '../../run/stored.ts';
+import { readStored, writeStored } from '../../run/local-storage.ts';
 import type { AnyLesson } from './lesson.ts';
 
 const STORAGE_KEY = 'polder-lessons';

@@ -7,7 +7,7 @@ import { computeLayout } from '../../ring/layout.ts';
 import type { Words } from '../../ring/names.tsx';
 import { ringShapes } from '../../ring/shapes.ts';
 import type { Plan } from '../../run/messages.ts';
-import { paceAt } from '../../run/pace.ts';
+import { playbackSpeedAt } from '../../run/pace.ts';
 import type { Recording } from '../../run/recording.ts';
 import { isCut, memberName, type Scene, sceneAt } from '../../run/scene.ts';
 import { findFirstDifference } from '../../worlds/difference.ts';
@@ -45,11 +45,12 @@ const rehearsals = new Map(ringLessons.map((lesson) => [lesson, rehearseLesson(l
 /** Returns the playback time of this part of a run, in seconds. */
 function playbackSeconds(recording: Recording, fromUs: number, toUs: number): number {
   let seconds = 0;
-  for (let atUs = fromUs; atUs < toUs; atUs += paceAt(recording, atUs) / 30) seconds += 1 / 30;
+  for (let atUs = fromUs; atUs < toUs; atUs += playbackSpeedAt(recording, atUs) / 30) seconds += 1 / 30;
   return seconds;
 }
 
-const text = (words: Words): string => words.map((part) => (typeof part === 'number' ? memberName(part) : part)).join('');
+const text = (words: Words): string =>
+  words.map((part) => (typeof part === 'number' ? memberName(part) : part)).join('');
 const countSentences = (words: string): number => words.split(/[.?!](?: |$)/).filter((each) => each !== '').length;
 
 /** The size of the picture in windows that are 1440, 1024 and 390 pixels wide. */
@@ -117,7 +118,8 @@ describe.each(ringLessons.map((lesson) => [lesson.id, lesson] as const))('the le
   test.each(lesson.steps.map((step, i) => [step.name, step, i] as const))(
     'the picture of step "%s" matches its text',
     async (_, step, index) => {
-      const { recordingOf: getRecording, schedule } = await (rehearsals.get(lesson) ?? expect.fail('it is not rehearsed'));
+      const { recordingOf: getRecording, schedule } = await (rehearsals.get(lesson) ??
+        expect.fail('it is not rehearsed'));
       const recording = getRecording(index) ?? expect.fail('each step has a recording');
       const position = { lesson, schedule, index, step, number: 0 };
       const [start, end] = (schedule.steps[index] ?? []).map((atUs) =>
@@ -138,7 +140,9 @@ describe.each(ringLessons.map((lesson) => [lesson.id, lesson] as const))('the le
       }
       for (const { clients = [], cuts, members } of [start, end]) {
         // Ann stands beside the last replica, and Ben beside the second one.
-        const partitionedClients = clients.filter((client, i) => isCut(cuts, i === 0 ? members.length : 2, client.member));
+        const partitionedClients = clients.filter((client, i) =>
+          isCut(cuts, i === 0 ? members.length : 2, client.member),
+        );
         expect(partitionedClients, 'No client talks across the water').toEqual([]);
       }
       const words = [text(step.says), step.question.asks, text(step.because)].join(' ');

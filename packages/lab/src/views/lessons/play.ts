@@ -9,7 +9,7 @@ export function ringPlayer(run: RunStore, { step, schedule, index }: RingPositio
     isPlaying: run.isPlaying.value,
     play: () => run.play(),
     pause: () => run.pause(),
-    again: () => {
+    replay: () => {
       run.seek(times.startUs);
       run.play();
     },
@@ -24,12 +24,12 @@ const MAX_GAP_US = 150_000;
 /** Starts a step. If the user comes from the previous step, the time in between is played too. */
 export function enterStep(run: RunStore, position: RingPosition): void {
   const { lesson, schedule, index } = position;
-  const { beforeUs, fromUs, startUs } = stepTimes(schedule, index);
+  const { previousEndUs, fromUs, startUs } = stepTimes(schedule, index);
   beginStep(run.viewState.peek());
   const atUs = run.atUs.peek();
   if (!isShown(run, position) || (run.recording?.endUs ?? 0) < startUs) {
     run.open(findRun(lesson, schedule, index).plan, fromUs, '');
-  } else if (atUs < Math.max(beforeUs, startUs - MAX_GAP_US) || atUs > startUs) run.seek(fromUs);
+  } else if (atUs < Math.max(previousEndUs, startUs - MAX_GAP_US) || atUs > startUs) run.seek(fromUs);
   run.play();
 }
 

@@ -69,7 +69,7 @@ export function findRun({ steps, setup }: Lesson, { runs }: Schedule, index: num
 
 export interface StepTimes {
   /** When the previous step ended, if it belongs to the same run; otherwise 0. */
-  readonly beforeUs: number;
+  readonly previousEndUs: number;
   /** Where playback starts. */
   readonly fromUs: number;
   /** The moment of the question. */
@@ -79,9 +79,9 @@ export interface StepTimes {
 }
 
 export function stepTimes({ steps, runs }: Schedule, index: number): StepTimes {
-  const beforeUs = runs.some(({ first }) => first === index) ? 0 : (steps[index - 1]?.[1] ?? 0);
-  const [startUs, endUs] = steps[index] ?? [beforeUs, Number.POSITIVE_INFINITY];
-  return { beforeUs, fromUs: Math.max(beforeUs, startUs - LEAD_IN_US), startUs, endUs };
+  const previousEndUs = runs.some(({ first }) => first === index) ? 0 : (steps[index - 1]?.[1] ?? 0);
+  const [startUs, endUs] = steps[index] ?? [previousEndUs, Number.POSITIVE_INFINITY];
+  return { previousEndUs, fromUs: Math.max(previousEndUs, startUs - LEAD_IN_US), startUs, endUs };
 }
 
 /**
@@ -92,7 +92,7 @@ export function decorateScene(
   recording: Recording,
   scene: Scene,
 ): Scene {
-  const { beforeUs, endUs } = stepTimes(schedule, index);
+  const { previousEndUs, endUs } = stepTimes(schedule, index);
   const lost = step?.loses !== undefined && scene.atUs >= endUs ? `x=${step.loses}` : '';
   // The clients replace the bubbles at the replicas.
   const members = markLost(scene, lost).members.map(({ read: _read, ...member }) => member);
@@ -101,7 +101,10 @@ export function decorateScene(
   const receivers = findRun(lesson, schedule, index).plan.changes.flatMap(({ change }) =>
     change.type === 'write' || change.type === 'read' ? [change.member] : [],
   );
-  return { ...decorated, clients: clientsAt(listOperations(recording, receivers), recording.size, scene.atUs, beforeUs) };
+  return {
+    ...decorated,
+    clients: clientsAt(listOperations(recording, receivers), recording.size, scene.atUs, previousEndUs),
+  };
 }
 
 /** Returns the index of the option that is correct for the run. */

@@ -43,7 +43,7 @@ export interface Player {
   readonly play: () => void;
   readonly pause: () => void;
   /** Replays the answer, starting from the question. */
-  readonly again: () => void;
+  readonly replay: () => void;
   /** Returns the index of the option that is correct for the run. */
   readonly answer: () => number | null;
 }

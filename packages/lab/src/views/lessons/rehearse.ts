@@ -71,6 +71,7 @@ async function findDifferenceUs(
   const withoutRule = await recordRun({ setup: worlds.withoutRule.setup, changes, first: null }, untilUs);
   const difference = findFirstDifference({ withRule, withoutRule }, untilUs);
   if (difference !== null && difference.atUs >= nowUs) return difference.atUs;
-  const problem = difference === null ? 'never differ' : `differ at ${difference.atUs} us (${difference.words.join('')})`;
+  const problem =
+    difference === null ? 'never differ' : `differ at ${difference.atUs} us (${difference.words.join('')})`;
   throw new Error(`${where}: the worlds ${problem}, but the step waits from ${nowUs} us. Change the lesson's seed.`);
 }

@@ -14,8 +14,8 @@ export interface LessonStrip {
     readonly type: Band['type'];
     readonly text: string;
   }[];
-  readonly pools: readonly { readonly x: number; readonly width: number }[];
-  readonly stops: readonly { readonly x: number; readonly name: string }[];
+  readonly partitions: readonly { readonly x: number; readonly width: number }[];
+  readonly crashes: readonly { readonly x: number; readonly name: string }[];
   readonly nowX: number;
 }
 
@@ -26,7 +26,7 @@ const MERGE_DISTANCE = 24;
 /** Returns the timeline of a lesson with its own picture, which shows only the steps and the current position. */
 export function pictureStrip({ lesson, index }: PicturePosition, width: number): LessonStrip {
   const steps = layOutSteps(lesson, width);
-  return { steps, bands: [], pools: [], stops: [], nowX: steps[index]?.x ?? 0 };
+  return { steps, bands: [], partitions: [], crashes: [], nowX: steps[index]?.x ?? 0 };
 }
 
 function layOutSteps({ steps }: AnyLesson, width: number): LessonStrip['steps'] {
@@ -69,8 +69,8 @@ export function lessonStrip(recording: Recording, place: RingPosition, atUs: num
         text: bandLabel(band, place.width),
       };
     }),
-    pools: findPartitions(recording, atUs).map(([fromUs, toUs]) => visibleExtent(fromUs, toUs)),
-    stops: findCrashes(recording, firstUs, atUs).reduce<{ x: number; name: string }[]>(
+    partitions: findPartitions(recording, atUs).map(([fromUs, toUs]) => visibleExtent(fromUs, toUs)),
+    crashes: findCrashes(recording, firstUs, atUs).reduce<{ x: number; name: string }[]>(
       (stops, { atUs: stopUs, member }) => {
         const last = stops.at(-1);
         // Replicas that crash at almost the same time share one marker.

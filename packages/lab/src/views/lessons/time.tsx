@@ -4,10 +4,10 @@ import { Icon, PauseIcon } from '../../page/icons.tsx';
 import { useSize } from '../../page/size.ts';
 import type { ViewProps } from '../../page/views.ts';
 import type { RunStore } from '../../run/store.ts';
-import { PauseRun } from '../controls/own-time.tsx';
+import { PauseRun } from '../controls/pause-run.tsx';
 import { picturePlayer } from './pictures/show.ts';
 import { ringPlayer } from './play.ts';
-import { type LessonPosition, stepLinkTo, type PicturePosition, parsePosition, type RingPosition } from './position.ts';
+import { type LessonPosition, type PicturePosition, parsePosition, type RingPosition, stepLinkTo } from './position.ts';
 import { getProgress, type Player } from './progress.ts';
 import { type LessonStrip, lessonStrip, pictureStrip } from './strip-shapes.ts';
 
@@ -49,7 +49,7 @@ function Steps({ viewState, position, player }: StepsProps): JSX.Element {
         class="round quiet"
         aria-keyshortcuts="Space"
         aria-label={isPlaying ? 'Pause' : isSeen ? 'Watch again' : 'Play'}
-        onClick={isPlaying ? player.pause : isSeen ? player.again : player.play}
+        onClick={isPlaying ? player.pause : isSeen ? player.replay : player.play}
       >
         {isPlaying || !isSeen ? <PauseIcon isPlaying={isPlaying} /> : <Icon name="repeat" />}
       </button>
@@ -116,7 +116,7 @@ function Drawing({ position: { lesson, index }, strip, width }: DrawingProps): J
   return (
     <>
       <svg width={width} height={60} aria-hidden="true">
-        {strip.pools.map((pool) => (
+        {strip.partitions.map((pool) => (
           <rect key={pool.x} class="pool" x={pool.x} y={14} width={pool.width} height={40} rx={4} />
         ))}
         <path class="base" d={`M0 29H${width}`} />
@@ -128,7 +128,7 @@ function Drawing({ position: { lesson, index }, strip, width }: DrawingProps): J
             </text>
           </g>
         ))}
-        {strip.stops.map(({ x, name }) => (
+        {strip.crashes.map(({ x, name }) => (
           <g key={`${x}${name}`}>
             <path class="mark fault" d={`M${x - 3} 9l6 6M${x + 3} 9l-6 6`} />
             <text class="event" x={x + 6} y={16}>

@@ -16,10 +16,10 @@ import { enterPicture, picturePlayer } from './pictures/show.ts';
 import { enterStep, isOtherRun, pauseAtStepTarget, ringPlayer } from './play.ts';
 import {
   type LessonPosition,
-  stepLinkTo,
   type PicturePosition,
   parsePosition,
   type RingPosition,
+  stepLinkTo,
   stepTimes,
 } from './position.ts';
 import { getProgress, guess, type Player } from './progress.ts';
@@ -184,7 +184,7 @@ function Answer({ viewState, position, player, step, scene }: QuizProps): JSX.El
         </a>
       )}
       {isSeen && (
-        <button type="button" class="unseen" aria-keyshortcuts="R" onClick={player.again}>
+        <button type="button" class="unseen" aria-keyshortcuts="R" onClick={player.replay}>
           Watch again
         </button>
       )}

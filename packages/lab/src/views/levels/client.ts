@@ -3,7 +3,7 @@
 import type { Level } from '@polder/core/registers';
 import { signal } from '@preact/signals';
 import type { RunStore } from '../../run/store.ts';
-import { type Action, formatPlan, type Plan, parsePlan, withAction } from './acts.ts';
+import { type Action, formatPlan, type Plan, parsePlan, withAction } from './actions.ts';
 import { isPlaying, nowUs } from './show.ts';
 
 export const client = signal<{ readonly member: number; readonly level: Level }>({ member: 4, level: 'strong' });

@@ -1,6 +1,6 @@
 import { LEVELS } from '@polder/core/registers';
 import { beforeAll, describe, expect, test } from 'vitest';
-import { type Action, DEFAULT_PLAN, formatPlan, parsePlan, withAction } from './acts.ts';
+import { type Action, DEFAULT_PLAN, formatPlan, parsePlan, withAction } from './actions.ts';
 import { describeQuorums, measureLatencies, quorumCells } from './quorums.ts';
 import { describeMoment } from './story.ts';
 import { type Moment, RegisterWorld } from './world.ts';
@@ -42,7 +42,7 @@ describe('a register on five replicas', () => {
 
   test('the caption names the lagging replicas if their results at one level differ', () => {
     const moment = play(cut, write(4, 'strong')).find(
-      ({ held }) => held.filter(({ isNewest }) => isNewest).length === 2,
+      ({ versions }) => versions.filter(({ isNewest }) => isNewest).length === 2,
     );
     if (moment === undefined) expect.fail('the write never has two copies');
     expect(summarizeReads(moment).at(-1)).toBe('rrnnn');
@@ -61,7 +61,7 @@ describe('a register on five replicas', () => {
 
   test('a minority rejects a strong write', () => {
     const moment = lastMoment(cut, write(2, 'strong'));
-    expect(moment.held.map(({ value }) => value)).toEqual(['1', '1', '1', '1', '1']);
+    expect(moment.versions.map(({ value }) => value)).toEqual(['1', '1', '1', '1', '1']);
     expect(describeMoment(moment, write(2, 'strong'))).toEqual({
       main: 'B refuses the strong write.',
       more: 'It reaches 2 of 5 replicas and needs 3. Nothing was written.',
@@ -69,7 +69,9 @@ describe('a register on five replicas', () => {
   });
 
   test('propagates a write replica by replica, and converges after a partition heals', () => {
-    const held = play(write(3, 'eventual')).map((moment) => moment.held.filter(({ value }) => value === '2').length);
+    const held = play(write(3, 'eventual')).map(
+      (moment) => moment.versions.filter(({ value }) => value === '2').length,
+    );
     expect(held[0]).toBe(1);
     expect(held).toEqual(held.toSorted());
     expect(held.at(-1)).toBe(5);

@@ -2,7 +2,7 @@
 import type { JSX } from 'preact';
 import type { ViewProps } from '../../page/views.ts';
 import { Slider } from '../controls/controls.tsx';
-import { MEMBERS, type Plan } from './acts.ts';
+import { MEMBERS, type Plan } from './actions.ts';
 import { client, getPlan, setPlan } from './client.ts';
 import { describeQuorums, type QuorumCell, quorumCells } from './quorums.ts';
 import { latencies } from './show.ts';

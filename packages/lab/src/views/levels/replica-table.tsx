@@ -25,20 +25,20 @@ export interface TableProps {
 
 export function ReplicaTable(props: TableProps): JSX.Element {
   const { moment, isNarrow, levels = LEVELS, read, isStill = false } = props;
-  const { held, answers } = moment;
-  const half = held.length / 2;
+  const { versions, answers } = moment;
+  const half = versions.length / 2;
   return (
     <table>
       <caption class="unseen">Versions of x, and what a read of each level would get at each replica</caption>
       <thead>
         <tr>
           {!isNarrow && <td class="corner">has {!isStill && <small>its tag: time and writer</small>}</td>}
-          {held.map((version, i) => (
+          {versions.map((version, i) => (
             <th key={i} scope="col">
               {isStill ? <span class="replica-disc">{memberName(i + 1)}</span> : <Replica member={i + 1} />}
               <Version
                 held={version}
-                isSaved={held.filter(({ value }) => value === version.value).length > half}
+                isSaved={versions.filter(({ value }) => value === version.value).length > half}
                 hasTag={!isStill}
               />
             </th>
@@ -48,7 +48,7 @@ export function ReplicaTable(props: TableProps): JSX.Element {
       {levels.length > 0 && (
         <tbody>
           <tr class="question">
-            <th scope="rowgroup" colspan={held.length + (isNarrow ? 0 : 1)}>
+            <th scope="rowgroup" colspan={versions.length + (isNarrow ? 0 : 1)}>
               {isNarrow ? 'Reads get' : 'A read there now gets'}
             </th>
           </tr>
@@ -58,7 +58,7 @@ export function ReplicaTable(props: TableProps): JSX.Element {
         <tbody key={level}>
           {isNarrow && (
             <tr>
-              <Label level={level} span={held.length} />
+              <Label level={level} span={versions.length} />
             </tr>
           )}
           <tr>

@@ -18,7 +18,7 @@ export function Replicas({ moment, onCut, ...table }: ReplicasProps): JSX.Elemen
   const { width, height } = size.value;
   const isNarrow = width < NARROW_WIDTH;
   const labelWidth = isNarrow ? 0 : LABEL_COLUMN_WIDTH;
-  const members = moment?.held.length ?? 0;
+  const members = moment?.versions.length ?? 0;
   const isTight = (width - labelWidth) / members < TIGHT_COLUMN_WIDTH;
   return (
     <div class={`replicas${isNarrow ? ' narrow' : ''}${isTight ? ' tight' : ''}`} ref={box}>

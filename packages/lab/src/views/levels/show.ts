@@ -1,6 +1,6 @@
 /** Playback state of the Consistency view: the moments since the user's last action. */
 import { signal } from '@preact/signals';
-import { formatPlan, type Plan } from './acts.ts';
+import { formatPlan, type Plan } from './actions.ts';
 import type { Latencies } from './quorums.ts';
 import type { ToPage } from './worker.ts';
 import type { Moment } from './world.ts';

@@ -1,7 +1,7 @@
 /** Describes in one or two sentences what each consistency level returns at this moment. */
 import { LEVELS, type Level } from '@polder/core/registers';
 import { memberName } from '../../run/scene.ts';
-import type { Action } from './acts.ts';
+import type { Action } from './actions.ts';
 import type { Answer, Moment } from './world.ts';
 
 export interface Story {
@@ -10,9 +10,9 @@ export interface Story {
 }
 
 export function describeMoment(moment: Moment, act: Action | undefined): Story {
-  const { held, answers, left, write } = moment;
-  const newest = held.find(({ isNewest }) => isNewest)?.value ?? '';
-  const laggingIndexes = held.flatMap(({ isNewest }, i) => (isNewest ? [] : [i]));
+  const { versions, answers, left, write } = moment;
+  const newest = versions.find(({ isNewest }) => isNewest)?.value ?? '';
+  const laggingIndexes = versions.flatMap(({ isNewest }, i) => (isNewest ? [] : [i]));
   if (act?.type === 'write' && write === 'refused') return describeRejection(act, moment);
   if (write === 'unknown') {
     return { main: 'Nobody can tell yet whether the write counts.', more: 'It may take effect now, later or never.' };
@@ -20,10 +20,13 @@ export function describeMoment(moment: Moment, act: Action | undefined): Story {
   if (laggingIndexes.length > 0) {
     const names = laggingIndexes.map((i) => memberName(i + 1));
     const verb = names.length === 1 ? 'lacks' : 'lack';
-    return { main: `${formatList(names)} ${verb} x = ${newest}.`, more: describeLaggingReads(answers, laggingIndexes, left) };
+    return {
+      main: `${formatList(names)} ${verb} x = ${newest}.`,
+      more: describeLaggingReads(answers, laggingIndexes, left),
+    };
   }
   if (left > 0) {
-    const minorityNames = minorityMembers(held.length, left).map(memberName);
+    const minorityNames = minorityMembers(versions.length, left).map(memberName);
     const minoritySentence = `${formatList(minorityNames)} ${minorityNames.length === 1 ? 'is' : 'are'} a minority.`;
     return {
       main: `The network is cut. All replicas still have x = ${newest}.`,
@@ -37,12 +40,12 @@ export function describeMoment(moment: Moment, act: Action | undefined): Story {
   };
 }
 
-function describeRejection(act: Extract<Action, { type: 'write' }>, { held, left }: Moment): Story {
-  const reachableCount = act.member <= left ? left : held.length - left;
-  const quorumSize = Math.floor(held.length / 2) + 1;
+function describeRejection(act: Extract<Action, { type: 'write' }>, { versions, left }: Moment): Story {
+  const reachableCount = act.member <= left ? left : versions.length - left;
+  const quorumSize = Math.floor(versions.length / 2) + 1;
   return {
     main: `${memberName(act.member)} refuses the ${act.level} write.`,
-    more: `It reaches ${reachableCount} of ${held.length} replicas and needs ${quorumSize}. Nothing was written.`,
+    more: `It reaches ${reachableCount} of ${versions.length} replicas and needs ${quorumSize}. Nothing was written.`,
   };
 }
 

@@ -1,6 +1,6 @@
 /** The Consistency view: one register, and what each consistency level returns at each replica. */
 import type { View } from '../../page/views.ts';
-import { PauseRun } from '../controls/own-time.tsx';
+import { PauseRun } from '../controls/pause-run.tsx';
 import { Stage } from './stage.tsx';
 import { Words } from './words.tsx';
 import './levels.css';

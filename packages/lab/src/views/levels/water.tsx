@@ -31,14 +31,22 @@ export function Water({ left, members, from, width, height, isTight, onCut }: Wa
   const gaps = Array.from({ length: members - 1 }, (_, i) => i + 1);
   const ripples = Array.from({ length: Math.floor(height / RIPPLE_SPACING) }, (_, i) => (i + 0.6) * RIPPLE_SPACING);
   const x = gapX(left);
-  const stripWidth = isTight ? TIGHT_STRIP_WIDTH : gapX(1) - from < NARROW_COLUMN_WIDTH ? NARROW_STRIP_WIDTH : STRIP_WIDTH;
+  const stripWidth = isTight
+    ? TIGHT_STRIP_WIDTH
+    : gapX(1) - from < NARROW_COLUMN_WIDTH
+      ? NARROW_STRIP_WIDTH
+      : STRIP_WIDTH;
   return (
     <>
       {left > 0 && (
         <svg class="canal-between" width={width} height={height} aria-hidden="true">
           <rect class="canal-bed" x={x - stripWidth / 2} y="0" width={stripWidth} height={height} rx="6" />
           {(isTight ? [] : ripples).map((y) => (
-            <path key={y} class="ripple" d={`M${x - stripWidth / 4} ${y}q${stripWidth / 8} -3.5 ${stripWidth / 4} 0t${stripWidth / 4} 0`} />
+            <path
+              key={y}
+              class="ripple"
+              d={`M${x - stripWidth / 4} ${y}q${stripWidth / 8} -3.5 ${stripWidth / 4} 0t${stripWidth / 4} 0`}
+            />
           ))}
         </svg>
       )}

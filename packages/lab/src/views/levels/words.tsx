@@ -1,7 +1,7 @@
 import { LEVELS } from '@polder/core/registers';
 import type { JSX } from 'preact';
 import { useEffect } from 'preact/hooks';
-import { ActionButton } from '../../page/act.tsx';
+import { ActionButton } from '../../page/action-button.tsx';
 import { Icon, PauseIcon } from '../../page/icons.tsx';
 import type { ViewProps } from '../../page/views.ts';
 import { memberName } from '../../run/scene.ts';

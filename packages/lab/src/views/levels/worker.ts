@@ -1,5 +1,5 @@
 /** Web Worker that simulates the register, and posts each moment (a snapshot of the replicas) as it is computed. */
-import type { Plan } from './acts.ts';
+import type { Plan } from './actions.ts';
 import { type Latencies, measureLatencies } from './quorums.ts';
 import { type Moment, RegisterWorld } from './world.ts';
 

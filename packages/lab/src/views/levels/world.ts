@@ -5,7 +5,7 @@
  */
 import { compareTags, type Level, type RegisterOutcome, type RegistersHost, type Tag } from '@polder/core/registers';
 import { type Protocol, type RegistersTypes, registers, Simulation } from '@polder/core/simulation';
-import type { Action } from './acts.ts';
+import type { Action } from './actions.ts';
 
 /** The result of a read at a replica. */
 export interface Answer {
@@ -28,7 +28,7 @@ export interface Moment {
   /** Time since the last action. */
   readonly sinceUs: number;
   /** The version of each replica. */
-  readonly held: readonly StoredVersion[];
+  readonly versions: readonly StoredVersion[];
   readonly answers: Readonly<Record<Level, readonly Answer[]>>;
   /** The number of replicas drawn to the left of the network partition, or 0 if there is no partition. */
   readonly left: number;
@@ -168,7 +168,7 @@ export class RegisterWorld {
       sinceUs,
       left: this.#state.left,
       write: this.#state.write,
-      held: weak.map(({ tag, value }) => ({
+      versions: weak.map(({ tag, value }) => ({
         value: value ?? '',
         writtenMs: (tag?.time.physicalMs ?? 0) - this.#startedMs,
         writer: tag?.member ?? 0,

@@ -53,7 +53,7 @@ export class Connection {
   }
 
   /** Sends a GET request and returns its JSON response. Throws an error with a message for the user. */
-  async ask<Answer>(path: string, fields: Readonly<Record<string, string>> = {}): Promise<Answer> {
+  async get<Answer>(path: string, fields: Readonly<Record<string, string>> = {}): Promise<Answer> {
     return (await this.#request(`${path}?${new URLSearchParams(fields)}`)).json() as Promise<Answer>;
   }
 

@@ -23,7 +23,10 @@ export function describeHealth(state: LiveState, scene: Scene): Caption {
   }
   const fullDiskIndex = state.members.findIndex(({ whyNoSpace }) => whyNoSpace !== null);
   if (fullDiskIndex >= 0)
-    return { main: [fullDiskIndex + 1, ' has no space left, so nothing can be written.'], more: [noSpaceReason(state, fullDiskIndex)] };
+    return {
+      main: [fullDiskIndex + 1, ' has no space left, so nothing can be written.'],
+      more: [noSpaceReason(state, fullDiskIndex)],
+    };
   const partitioned = up.filter(({ id }) => !leader.reaches.includes(id));
   if (partitioned.length > 0) {
     const main = [leader.id, ' leads, but cannot reach ', ...listNames(partitioned), '.'];

@@ -13,8 +13,8 @@ export interface HourShapes {
   /** Labels with the length of each leaderless period, where they fit. */
   readonly notes: readonly { readonly x: number; readonly text: string; readonly anchor: 'start' | 'end' }[];
   /** The path of the p99 latency. Empty if nothing was measured. */
-  readonly line: string;
-  readonly lineText: string;
+  readonly latencyPath: string;
+  readonly latencyLabel: string;
   /** The strip's screen reader label. */
   readonly label: string;
 }
@@ -62,8 +62,8 @@ export function hourShapes(
     ticks: computeTicks(fromMs, atMs, width, (ms) => formatTime(ms, minutes <= 2)),
     bands,
     notes: placeNotes(reigns, fromMs, x, width),
-    line: points.length < 2 || max === 0 ? '' : `M${points.join('L')}`,
-    lineText: max === 0 ? '' : `slowest 1 %, up to ${formatDuration(max)}`,
+    latencyPath: points.length < 2 || max === 0 ? '' : `M${points.join('L')}`,
+    latencyLabel: max === 0 ? '' : `slowest 1 %, up to ${formatDuration(max)}`,
     label: reigns
       .filter(({ toMs }) => toMs > fromMs)
       .map(

@@ -66,7 +66,7 @@ interface PageProps extends KeysProps {
 function Page({ connection, prefix, from, onOpen }: PageProps): JSX.Element {
   const showsNextPage = useSignal(false);
   const fields = { prefix: encodeBase64Url(prefix), ...(from === null ? {} : { from }) };
-  const answer = useRequest(() => connection.ask<LiveKeys>('keys', fields), `${prefix} ${from}`).value;
+  const answer = useRequest(() => connection.get<LiveKeys>('keys', fields), `${prefix} ${from}`).value;
   if (answer.type !== 'found') return <RequestStatus answer={answer} />;
   const { rows, next } = answer.value;
   return (
@@ -95,7 +95,9 @@ function Page({ connection, prefix, from, onOpen }: PageProps): JSX.Element {
           More keys
         </button>
       )}
-      {next !== null && showsNextPage.value && <Page connection={connection} prefix={prefix} from={next} onOpen={onOpen} />}
+      {next !== null && showsNextPage.value && (
+        <Page connection={connection} prefix={prefix} from={next} onOpen={onOpen} />
+      )}
     </>
   );
 }
@@ -131,7 +133,7 @@ function Values({
 }: KeysProps & { readonly id: string; readonly before: number | null }): JSX.Element {
   const showsNextPage = useSignal(false);
   const fields = { key: id, ...(before === null ? {} : { before: String(before) }) };
-  const answer = useRequest(() => connection.ask<LiveHistory>('key', fields), `${id} ${before}`).value;
+  const answer = useRequest(() => connection.get<LiveHistory>('key', fields), `${id} ${before}`).value;
   if (answer.type !== 'found') return <RequestStatus answer={answer} />;
   const { values, before: older, isCompacted } = answer.value;
   return (
@@ -153,7 +155,13 @@ function Values({
   );
 }
 
-function Value({ value, isPresent: isCurrent }: { readonly value: LiveValue; readonly isPresent: boolean }): JSX.Element {
+function Value({
+  value,
+  isPresent: isCurrent,
+}: {
+  readonly value: LiveValue;
+  readonly isPresent: boolean;
+}): JSX.Element {
   const { text, isText, sizeBytes, revision, lease } = value;
   const shownBytes = isText ? new TextEncoder().encode(text).length : text.length / 2;
   const facts = [

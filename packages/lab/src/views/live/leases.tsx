@@ -14,7 +14,7 @@ export function Leases({ connection }: { readonly connection: Connection }): JSX
     const timer = setInterval(() => refreshCount.value++, POLL_INTERVAL_MS);
     return () => clearInterval(timer);
   }, []);
-  const answer = useRequest(() => connection.ask<LiveLeases>('leases'), String(refreshCount.value)).value;
+  const answer = useRequest(() => connection.get<LiveLeases>('leases'), String(refreshCount.value)).value;
   if (answer.type !== 'found') return <RequestStatus answer={answer} />;
   const { leases, more } = answer.value;
   if (leases.length === 0) return <p class="quiet-text">No keys expire: there are no leases.</p>;

@@ -47,9 +47,19 @@ describe('the health summary', () => {
   };
 
   test.each<[string, LiveState, RegExp, RegExp]>([
-    ['all members are healthy', createState(), /^All five members are up\. 3 leads/, /^3 has led for at least 2 minutes\.$/],
+    [
+      'all members are healthy',
+      createState(),
+      /^All five members are up\. 3 leads/,
+      /^3 has led for at least 2 minutes\.$/,
+    ],
     ['one member lags', createState({ 5: { applied: 4 } }), /^All five/, /^5 is 1,200 entries behind\.$/],
-    ['one member is unreachable', createState({ 5: UNREACHABLE }), /^5 does not answer\. 3 leads\.$/, /even if one more fails\.$/],
+    [
+      'one member is unreachable',
+      createState({ 5: UNREACHABLE }),
+      /^5 does not answer\. 3 leads\.$/,
+      /even if one more fails\.$/,
+    ],
     [
       'two members are unreachable',
       createState({ 4: UNREACHABLE, 5: UNREACHABLE }),
@@ -128,7 +138,7 @@ describe('the timeline strip', () => {
     expect(shapes.bands[0]).toMatchObject({ x: 0, type: 'leads' });
     expect(shapes.notes).toMatchObject([{ text: '6 s without a leader' }]);
     expect(shapes.ticks.map(({ text }) => text)).toEqual(['40', '55', '70', '85', '100']);
-    expect(shapes.lineText).toBe('slowest 1 %, up to 30 ms');
+    expect(shapes.latencyLabel).toBe('slowest 1 %, up to 30 ms');
   });
 
   test('spans only a few minutes while there is little data', () => {
@@ -183,7 +193,7 @@ describe('the connection', () => {
     connection.logIn('zoë', 'a:b');
     await expect.poll(() => connection.state.value?.members).toHaveLength(5);
     expect(requests[1]?.headers).toMatchObject({ authorization: `Polder ${encodeBase64Url('["zoë","a:b"]')}` });
-    await expect(connection.ask('keys')).rejects.toThrow('The user or the password is wrong.');
+    await expect(connection.get('keys')).rejects.toThrow('The user or the password is wrong.');
     expect(connection.state.value).toBeNull();
     connection.close();
   });

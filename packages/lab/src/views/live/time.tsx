@@ -32,7 +32,7 @@ export function Time({ connection }: { readonly connection: Connection }): JSX.E
 }
 
 function Drawing({ shapes, width }: { readonly shapes: HourShapes; readonly width: number }): JSX.Element {
-  const { ticks, bands, notes, line, lineText, label } = shapes;
+  const { ticks, bands, notes, latencyPath, latencyLabel, label } = shapes;
   return (
     <svg width={width} height={86} role="img" aria-label={`Who led: ${label}`}>
       {ticks.map(({ x, text, anchor }) => (
@@ -40,9 +40,9 @@ function Drawing({ shapes, width }: { readonly shapes: HourShapes; readonly widt
           {text}
         </text>
       ))}
-      <path class="slowness" transform="translate(0 20)" d={line} />
+      <path class="slowness" transform="translate(0 20)" d={latencyPath} />
       <text class="event" x={0} y={12}>
-        {lineText}
+        {latencyLabel}
       </text>
       {notes.map(({ x, text, anchor }) => (
         <text key={x} class="event" x={x} y={12} text-anchor={anchor}>

@@ -1,7 +1,7 @@
 /** The left column: the cluster's health, the available actions, and its data. */
 import { useSignal } from '@preact/signals';
 import type { JSX } from 'preact';
-import { ActionButton } from '../../page/act.tsx';
+import { ActionButton } from '../../page/action-button.tsx';
 import { Sentence } from '../../ring/names.tsx';
 import type { Change } from '../../run/changes.ts';
 import { listActions } from '../cluster/actions.ts';

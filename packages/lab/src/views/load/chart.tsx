@@ -7,9 +7,9 @@ import {
   type ChartShapes,
   chartShapes,
   formatCount,
+  formatDuration,
   type PanelShape,
   sampleAt,
-  formatDuration,
   type Tone,
 } from './shapes.ts';
 
@@ -17,17 +17,17 @@ export interface ChartProps extends ChartInput {
   /** The time whose values are shown above the curves. */
   readonly atMs: number;
   /** The legend text of the `before` curve. */
-  readonly beforeName: string;
+  readonly previousRunLabel: string;
   /**
    * Called when the user picks another moment. If absent, the curves end at `atMs`, because the rest is not known yet.
    */
-  readonly onTime?: (atMs: number) => void;
+  readonly onTimeChange?: (atMs: number) => void;
 }
 
 export function Chart(props: ChartProps): JSX.Element {
-  const { samples, atMs, onTime } = props;
+  const { samples, atMs, onTimeChange } = props;
   const { width, height, panels, outage, ticks } = chartShapes(props);
-  const sample = sampleAt(samples, onTime === undefined ? atMs - 1 : atMs);
+  const sample = sampleAt(samples, onTimeChange === undefined ? atMs - 1 : atMs);
   const x = (atMs / BROWNOUT.untilMs) * width;
   const bottom = panels.at(-1)?.bottom ?? 0;
   const seconds = Math.round(atMs / 1_000);
@@ -40,7 +40,7 @@ export function Chart(props: ChartProps): JSX.Element {
             <rect class="stripe" width="2" height="6" />
           </pattern>
           <clipPath id="known">
-            <rect width={onTime === undefined ? x : width} height={height} />
+            <rect width={onTimeChange === undefined ? x : width} height={height} />
           </clipPath>
         </defs>
         {panels.map((panel) => (
@@ -68,7 +68,7 @@ export function Chart(props: ChartProps): JSX.Element {
         </text>
       </svg>
       {sample !== undefined && <Legend {...props} sample={sample} panels={panels} />}
-      {onTime !== undefined && (
+      {onTimeChange !== undefined && (
         <input
           class="time-slider"
           type="range"
@@ -78,7 +78,7 @@ export function Chart(props: ChartProps): JSX.Element {
           value={atMs}
           aria-label="Time"
           aria-valuetext={`${seconds} seconds`}
-          onInput={({ currentTarget }) => onTime(currentTarget.valueAsNumber)}
+          onInput={({ currentTarget }) => onTimeChange(currentTarget.valueAsNumber)}
         />
       )}
     </>
@@ -104,7 +104,12 @@ function Panel({ panel, width, outage }: PanelProps): JSX.Element {
         <path key={tone} class={`area ${tone}`} d={path} clip-path="url(#known)" />
       ))}
       {lines.map(({ tone, path }) => (
-        <path key={tone} class={`curve ${tone}`} d={path} clip-path={REFERENCE_TONES.has(tone) ? undefined : 'url(#known)'} />
+        <path
+          key={tone}
+          class={`curve ${tone}`}
+          d={path}
+          clip-path={REFERENCE_TONES.has(tone) ? undefined : 'url(#known)'}
+        />
       ))}
       {marks.map(({ y, text }) => (
         <text key={text} class="tick" x={width} y={y === top ? y + 14 : y - 4} text-anchor="end">
@@ -121,7 +126,7 @@ interface LegendProps extends ChartProps, Pick<ChartShapes, 'panels'> {
 }
 
 /** The legend, with each curve's value at the selected time. */
-function Legend({ sample, panels, settings, atMs, beforeName, ...props }: LegendProps): JSX.Element {
+function Legend({ sample, panels, settings, atMs, previousRunLabel, ...props }: LegendProps): JSX.Element {
   const before = sampleAt(props.before ?? [], atMs)?.goodput;
   const { retries, offered, refused, goodput, served, latencyMs } = sample;
   const [sent, done, latency] = panels.map(({ top }) => top);
@@ -135,7 +140,7 @@ function Legend({ sample, panels, settings, atMs, beforeName, ...props }: Legend
       <Row top={done} title="Finished each second">
         <LegendItem tone="useful" name="in time" text={formatCount(goodput)} />
         <LegendItem tone="useless" name="too late" text={formatCount(Math.max(0, served - goodput))} />
-        {before !== undefined && <LegendItem tone="before" name={beforeName} text={formatCount(before)} />}
+        {before !== undefined && <LegendItem tone="before" name={previousRunLabel} text={formatCount(before)} />}
       </Row>
       <Row top={latency} title="Time for an answer">
         <LegendItem tone="latency" name="at the service" text={formatDuration(latencyMs)} />

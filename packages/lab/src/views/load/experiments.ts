@@ -2,7 +2,7 @@
  * Two experiments that run the lessons' models with the user's settings: a thundering herd (jitter), and a shop whose
  * workers call a payment and a review service (bulkhead).
  */
-import { type Setting, timelineOf } from '../lessons/pictures/calls/recording.ts';
+import { buildTimeline, type Setting } from '../lessons/pictures/calls/recording.ts';
 import { countAt, type Timeline, type World } from '../lessons/pictures/timeline/timeline.ts';
 import type { Story } from './story.ts';
 
@@ -49,7 +49,7 @@ export function parseExperiment(text: string): Experiment | null {
 
 /** Runs the experiment to its end, and describes the result. */
 export function runExperiment(experiment: Experiment): { readonly timeline: Timeline; readonly story: Story } {
-  const timeline = timelineOf([toSetting(experiment)]);
+  const timeline = buildTimeline([toSetting(experiment)]);
   const world = timeline.worlds[0] as World;
   const story = experiment.type === 'herd' ? describeHerd(world, experiment) : describeShop(world, experiment);
   return { timeline, story };
@@ -65,7 +65,7 @@ function toSetting(experiment: Experiment): Setting {
   const { bulkhead, rush, limit } = experiment;
   const shop = { type: 'shop', workers: WORKERS, trouble: rush ? 'rush' : 'hangs' } as const;
   return bulkhead
-    ? { ...shop, title: `${WORKERS} workers, at most ${limit} for reviews`, forReviews: limit }
+    ? { ...shop, title: `${WORKERS} workers, at most ${limit} for reviews`, reviewLimit: limit }
     : { ...shop, title: `${WORKERS} workers for everything` };
 }
 

@@ -19,7 +19,12 @@ let [runningSettings, pendingSettings]: [Settings | null, Settings | null] = [nu
 
 /** Requests a recomputation with these settings. While a slider moves, only the latest settings are computed. */
 export function requestSimulation(settings: Settings): void {
-  if (fleetResult.peek() !== null && runningSettings === null && areSameSettings(fleetResult.peek()?.settings, settings)) return;
+  if (
+    fleetResult.peek() !== null &&
+    runningSettings === null &&
+    areSameSettings(fleetResult.peek()?.settings, settings)
+  )
+    return;
   pendingSettings = settings;
   if (runningSettings === null) compute();
 }
@@ -35,7 +40,8 @@ function startWorker(): Worker {
   const newWorker = new Worker(new URL('./worker.ts', import.meta.url), { type: 'module' });
   newWorker.addEventListener('message', ({ data }: MessageEvent<readonly FleetSample[]>) => {
     const last = fleetResult.peek();
-    if (runningSettings !== null) fleetResult.value = { settings: runningSettings, samples: data, before: last?.samples ?? null };
+    if (runningSettings !== null)
+      fleetResult.value = { settings: runningSettings, samples: data, before: last?.samples ?? null };
     runningSettings = null;
     compute();
   });

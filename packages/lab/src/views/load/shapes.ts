@@ -163,7 +163,8 @@ class Plot {
     return round(bottom - (Math.min(value, this.#max) / this.#max) * (bottom - top));
   };
 
-  readonly line = (samples: readonly FleetSample[], curve: Curve): string => `M${this.#points(samples, curve).join('L')}`;
+  readonly line = (samples: readonly FleetSample[], curve: Curve): string =>
+    `M${this.#points(samples, curve).join('L')}`;
 
   readonly area = (samples: readonly FleetSample[], curve: Curve, baseline: Curve = () => 0): string =>
     `${this.line(samples, curve)}L${this.#points(samples, baseline).toReversed().join('L')}Z`;

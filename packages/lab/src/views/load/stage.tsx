@@ -29,8 +29,8 @@ function OutageStage(): JSX.Element {
           {...fleetResult.value}
           {...size.value}
           atMs={atMs.value}
-          beforeName="in time before your change"
-          onTime={(ms) => (atMs.value = ms)}
+          previousRunLabel="in time before your change"
+          onTimeChange={(ms) => (atMs.value = ms)}
         />
       )}
     </div>

@@ -21,7 +21,8 @@ export function recoveryMs(samples: readonly FleetSample[], { load, outageS }: S
     if (atMs < endMs) return 0;
     const window = samples.slice(Math.max(0, i - WINDOW_SAMPLES + 1), i + 1);
     const averageGoodput = window.reduce((sum, { goodput }) => sum + goodput, 0) / window.length;
-    if (averageGoodput < HEALTHY_GOODPUT_RATIO * load) return i > samples.length - 1 - WINDOW_SAMPLES ? null : atMs - endMs;
+    if (averageGoodput < HEALTHY_GOODPUT_RATIO * load)
+      return i > samples.length - 1 - WINDOW_SAMPLES ? null : atMs - endMs;
   }
   return 0;
 }

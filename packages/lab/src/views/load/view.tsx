@@ -1,6 +1,6 @@
 /** The Load view: how retries amplify a short outage, and what jitter and bulkheads do. */
 import type { View } from '../../page/views.ts';
-import { PauseRun } from '../controls/own-time.tsx';
+import { PauseRun } from '../controls/pause-run.tsx';
 import { Stage } from './stage.tsx';
 import { Words } from './words.tsx';
 import './load.css';

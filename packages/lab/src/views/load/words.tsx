@@ -4,7 +4,7 @@ import type { ViewProps } from '../../page/views.ts';
 import { Slider, Switch } from '../controls/controls.tsx';
 import { HerdControls, ShopControls } from './experiment-controls.tsx';
 import { type Experiment, formatExperiment, parseExperiment, runExperiment } from './experiments.ts';
-import { requestSimulation, fleetResult } from './fleet.ts';
+import { fleetResult, requestSimulation } from './fleet.ts';
 import { formatSettings, LOAD_RANGE, OUTAGE_RANGE, parseSettings, type Settings } from './settings.ts';
 import { formatCount } from './shapes.ts';
 import { describeOutage, type Story } from './story.ts';

@@ -54,7 +54,8 @@ export function historyChart(events: readonly HistoryEvent[], key: string | null
     const outcome = type === 'invoke' ? 'info' : type;
     const summary = formatOperation({ ...event, value, outcome });
     const processName = `Process ${names.get(process)}`;
-    const text = type === 'invoke' ? `${processName} begins: ${summary}.` : `${processName}: ${summary}.${ENDINGS[type]}`;
+    const text =
+      type === 'invoke' ? `${processName} begins: ${summary}.` : `${processName}: ${summary}.${ENDINGS[type]}`;
     const tone = type === 'invoke' ? 'plain' : TONES[type];
     const mark = builder.mark({ id: position, lane, x, text, label: '', tone });
     if (type === 'invoke') {

@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest';
-import { rejectForeignFile } from './file-kind.ts';
+import { rejectUnsupportedFile } from './file-kind.ts';
 
 const latin1 = (text: string): Uint8Array => Uint8Array.from(text, (character) => character.charCodeAt(0));
 
 test('a text file is opened up to 500 MB, and rejected one byte above it', () => {
-  expect(() => rejectForeignFile('run.json', 500_000_000, latin1('{}'))).not.toThrow();
-  expect(() => rejectForeignFile('run.json', 500_000_001, latin1('{}'))).toThrow('run.json is too large');
+  expect(() => rejectUnsupportedFile('run.json', 500_000_000, latin1('{}'))).not.toThrow();
+  expect(() => rejectUnsupportedFile('run.json', 500_000_001, latin1('{}'))).toThrow('run.json is too large');
 });
 
 test.each([
@@ -15,5 +15,5 @@ test.each([
   ['\x1f\x8b\x08', 'an archive'],
   ['\0\x01\x02\0\x03\x04\x05\x06', 'a binary file'],
 ])('a file that starts with %j is rejected as %s', (head, kind) => {
-  expect(() => rejectForeignFile('file', 100, latin1(head))).toThrow(`file is ${kind}`);
+  expect(() => rejectUnsupportedFile('file', 100, latin1(head))).toThrow(`file is ${kind}`);
 });

@@ -1,6 +1,6 @@
 /** Rejects unsupported files by their size and first bytes, without reading them in full. */
 
-/** The number of leading bytes that `rejectForeignFile` examines. */
+/** The number of leading bytes that `rejectUnsupportedFile` examines. */
 export const HEAD_BYTES = 4_096;
 /** Files are read into one string, and V8 limits strings to 2^29 - 24 characters. */
 const MAX_BYTES = 500_000_000;
@@ -18,7 +18,7 @@ const SIGNATURES: readonly (readonly [pattern: RegExp, kind: string, advice?: st
 ];
 
 /** Throws an error with a message for the user if the file is binary or too large. `head` is its first bytes. */
-export function rejectForeignFile(name: string, size: number, head: Uint8Array): void {
+export function rejectUnsupportedFile(name: string, size: number, head: Uint8Array): void {
   const start = String.fromCharCode(...head.subarray(0, HEAD_BYTES));
   const [, kind, advice = ADVICE] = SIGNATURES.find(([pattern]) => pattern.test(start)) ?? [];
   if (kind !== undefined || isBinary(start)) {

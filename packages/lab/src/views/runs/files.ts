@@ -6,7 +6,7 @@
 import type { Chart, ChartMark } from '@polder/core/clocks';
 import { batch, computed, type ReadonlySignal, signal } from '@preact/signals';
 import { ownScenario } from '../../run/own-scenario.ts';
-import { HEAD_BYTES, rejectForeignFile } from './file-kind.ts';
+import { HEAD_BYTES, rejectUnsupportedFile } from './file-kind.ts';
 import { type Cone, firstMarkFrom, type Window } from './layout.ts';
 import type { Finding, MarkId, NamedChart, OpenedFile, Progress, ToView, ToWorker } from './opened.ts';
 
@@ -63,7 +63,7 @@ export class Files {
     if (query === '') return null;
     return (this.chart.value?.marks ?? []).flatMap(({ text }, i) => (text.toLowerCase().includes(query) ? i : []));
   });
-  readonly foundSet: ReadonlySignal<ReadonlySet<number> | null> = computed(() => {
+  readonly matchSet: ReadonlySignal<ReadonlySet<number> | null> = computed(() => {
     return this.found.value === null ? null : new Set(this.found.value);
   });
 
@@ -80,7 +80,7 @@ export class Files {
       return new Uint8Array(bytes);
     };
     try {
-      rejectForeignFile(file.name, file.size, await read(file.slice(0, HEAD_BYTES)));
+      rejectUnsupportedFile(file.name, file.size, await read(file.slice(0, HEAD_BYTES)));
       this.open({ name: file.name, source: await read(file), bug: null, own: ownScenario.peek() });
     } catch (error) {
       this.#fail(error instanceof Error ? error.message : String(error));
@@ -141,13 +141,13 @@ export class Files {
           this.viewNumber.value = viewIndex;
           this.#resetWindow();
         }
-        this.choose(mark);
+        this.select(mark);
       });
       return;
     }
   }
 
-  choose(mark: number): void {
+  select(mark: number): void {
     const x = this.chart.peek()?.marks[mark]?.x;
     batch(() => {
       this.chosen.value = mark;
@@ -167,11 +167,11 @@ export class Files {
     const start = current >= 0 ? current : firstMarkFrom(marks, direction > 0 ? from : to) - (direction > 0 ? 1 : 0);
     if (found !== null) {
       const next = direction > 0 ? found.find((each) => each > start) : found.findLast((each) => each < start);
-      if (next !== undefined) this.choose(next);
+      if (next !== undefined) this.select(next);
       return;
     }
     const next = start + direction;
-    if (next >= 0 && next < marks.length) this.choose(next);
+    if (next >= 0 && next < marks.length) this.select(next);
   }
 
   /** Selects the nearest mark on the lane above or below. */
@@ -186,7 +186,7 @@ export class Files {
         const distance = Math.abs(mark.x - current.x);
         if (mark.lane === lane && distance < min) [nearest, min] = [i, distance];
       }
-      if (nearest >= 0) return this.choose(nearest);
+      if (nearest >= 0) return this.select(nearest);
     }
   }
 

@@ -163,10 +163,13 @@ function registerTitle(operation: Operation, operations: readonly Operation[], p
   const name = key === '' ? '' : `${printableText(key)}\u00a0=\u00a0`;
   const start = `${processNoun} ${printableText(String(clientOf(operation)))} ${f === 'cas' ? 'found' : 'read'} ${name}${valueText(observedValue)}`;
   const writes = operations.filter((each) => each.key === key && each.f !== 'read' && each.outcome !== 'fail');
-  const writesObservedValue = (each: Operation): boolean => valueText(getWrittenValue(each)) === valueText(observedValue);
+  const writesObservedValue = (each: Operation): boolean =>
+    valueText(getWrittenValue(each)) === valueText(observedValue);
   if (observedValue !== null && !writes.some((each) => writesObservedValue(each) && each.invokedAt < completedAt))
     return `${start}, which nobody had written.`;
-  const earlierWrites = writes.filter((each) => each.completedAt < invokedAt).sort((a, b) => b.completedAt - a.completedAt);
+  const earlierWrites = writes
+    .filter((each) => each.completedAt < invokedAt)
+    .sort((a, b) => b.completedAt - a.completedAt);
   const [latest] = earlierWrites;
   if (latest === undefined || writesObservedValue(latest)) return `${start}, which no order explains.`;
   return `${start}, but ${name}${valueText(getWrittenValue(latest))} was already written.`;

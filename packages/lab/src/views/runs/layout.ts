@@ -40,7 +40,7 @@ export interface BarShape extends Pick<ChartBar, 'from' | 'to' | 'text' | 'outco
   readonly width: number;
   readonly height: number;
   /** The text, truncated to fit the bar. Empty if none fits. */
-  readonly inside: string;
+  readonly innerText: string;
   /** Whether there is space for the outcome's icon. */
   readonly hasIcon: boolean;
 }
@@ -149,7 +149,11 @@ function layOutLanes(
     Math.min(
       1,
       (space - clients * CLIENT_LANE_HEIGHT.min - processes * PROCESS_LANE_HEIGHT.min) /
-        Math.max(1, clients * (CLIENT_LANE_HEIGHT.max - CLIENT_LANE_HEIGHT.min) + processes * (PROCESS_LANE_HEIGHT.max - PROCESS_LANE_HEIGHT.min)),
+        Math.max(
+          1,
+          clients * (CLIENT_LANE_HEIGHT.max - CLIENT_LANE_HEIGHT.min) +
+            processes * (PROCESS_LANE_HEIGHT.max - PROCESS_LANE_HEIGHT.min),
+        ),
     ),
   );
   const titles: { text: string; y: number }[] = [];
@@ -192,8 +196,8 @@ function layOutBars(
     const space = own < 17 ? 0 : end - Math.max(start, toX(window.from)) - 14;
     const hasIcon = space > textWidth(text) + 26;
     const fittedText = fitText(text, hasIcon ? space - 18 : space);
-    const inside = fittedText === text || space > MIN_TRUNCATE_WIDTH ? fittedText : '';
-    shapes.push({ from, to, text, outcome, x: start, width, y: y - own / 2, height: own, inside, hasIcon });
+    const innerText = fittedText === text || space > MIN_TRUNCATE_WIDTH ? fittedText : '';
+    shapes.push({ from, to, text, outcome, x: start, width, y: y - own / 2, height: own, innerText, hasIcon });
   }
   return shapes;
 }
@@ -212,7 +216,11 @@ function layOutDots(
     if (x > window.to + 1) break;
     const { type, y } = lanes[lane] as LaneShape;
     const dotX = toX(x);
-    if (type === 'client' || !isVisible(lane) || dotX < (lastXByLane.get(lane) ?? Number.NEGATIVE_INFINITY) + MIN_DOT_SPACING)
+    if (
+      type === 'client' ||
+      !isVisible(lane) ||
+      dotX < (lastXByLane.get(lane) ?? Number.NEGATIVE_INFINITY) + MIN_DOT_SPACING
+    )
       continue;
     lastXByLane.set(lane, dotX);
     shapes.push({ mark: i, x: dotX, y, tone });
@@ -386,8 +394,8 @@ function placeLabels({ chart, dots, arrows, bars, left, right }: LabelInput): La
     labels.push({ x, y, text, type });
     return true;
   };
-  for (const { x, y, width, height, text, inside } of bars) {
-    if (inside !== '') continue;
+  for (const { x, y, width, height, text, innerText } of bars) {
+    if (innerText !== '') continue;
     if (!tryPlace(x + width + 6, y + height / 2 + 4, text, 'deed'))
       tryPlace(x - textWidth(text) - 6, y + height / 2 + 4, text, 'deed');
   }

@@ -9,7 +9,7 @@ import { parseAddress } from '../../run/address.ts';
 import type { Plan } from '../../run/messages.ts';
 import { traceToSetup } from '../../run/trace-link.ts';
 import { historyChart, logChart } from './file-charts.ts';
-import { ADVICE, rejectForeignFile } from './file-kind.ts';
+import { ADVICE, rejectUnsupportedFile } from './file-kind.ts';
 import { checkHistory } from './history-finding.ts';
 import type { Finding, NamedChart, OpenedFile, PostToView, ToWorker } from './opened.ts';
 import { type ReplayRequest, replay } from './replay.ts';
@@ -44,7 +44,7 @@ async function openRun(
 }
 
 async function openFile({ name, bug, own }: ToWorker, bytes: Uint8Array, post: PostToView): Promise<void> {
-  rejectForeignFile(name, bytes.length, bytes);
+  rejectUnsupportedFile(name, bytes.length, bytes);
   const text = decodeText(bytes);
   const start = text.slice(0, SNIFF_LENGTH);
   if (text.trim() === '') throw new Error('This file is empty.');

@@ -159,7 +159,7 @@ export class Painter {
   }
 
   #drawBar(
-    { x, y, width, height, inside, hasIcon, outcome, from, to }: BarShape,
+    { x, y, width, height, innerText, hasIcon, outcome, from, to }: BarShape,
     { chosen, broken, found }: Emphasis,
     left: number,
   ): void {
@@ -178,8 +178,8 @@ export class Painter {
     if (width >= 6 || isBroken) context.stroke();
     context.setLineDash([]);
     const start = Math.max(x, left);
-    if (inside !== '')
-      this.#drawText(inside, start + 8, y + height / 2 + 4.5, isBroken ? 'bad' : 'ink', 13, isBroken ? 600 : 500);
+    if (innerText !== '')
+      this.#drawText(innerText, start + 8, y + height / 2 + 4.5, isBroken ? 'bad' : 'ink', 13, isBroken ? 600 : 500);
     if (hasIcon) this.#drawIcon(x + width - 13, y + height / 2, isBroken ? 'broken' : outcome);
     context.globalAlpha = 1;
   }

@@ -5,7 +5,7 @@ import { causalSlice, type StoryStep, type TracedViolation } from '@polder/core/
 import { memberName, replaceIdsWithNames } from '../../run/scene.ts';
 import { describeViolation } from './history-finding.ts';
 import type { Finding, OpenedFile, Step } from './opened.ts';
-import { responseMarkId, computeSpans, momentId, storyText, traceChart } from './trace-chart.ts';
+import { computeSpans, momentId, responseMarkId, storyText, traceChart } from './trace-chart.ts';
 
 const SHOWN_MOMENTS = 5;
 /** The title of a finding's steps when the violation is not explained by an order of client operations. */
@@ -65,9 +65,14 @@ function describeRun({ violation, unplayed, history, steps, members, broken }: R
 }
 
 function passingFinding(originalViolation: ReplayedRun['broken'], notes: readonly string[]): Finding {
-  const title = originalViolation === null ? 'This run keeps every promise.' : `This run no longer breaks "${originalViolation.rule}".`;
-  const originalViolationText = originalViolation === null ? '' : `When the trace was made: ${replaceIdsWithNames(originalViolation.sentence)}.`;
-  if (notes.length === 0) return { result: 'kept', title, more: originalViolationText, focus: null, order: null, notes };
+  const title =
+    originalViolation === null
+      ? 'This run keeps every promise.'
+      : `This run no longer breaks "${originalViolation.rule}".`;
+  const originalViolationText =
+    originalViolation === null ? '' : `When the trace was made: ${replaceIdsWithNames(originalViolation.sentence)}.`;
+  if (notes.length === 0)
+    return { result: 'kept', title, more: originalViolationText, focus: null, order: null, notes };
   const more = `${originalViolationText} This does not show that the bug is gone, because some of what the trace names did not happen:`;
   return { result: 'unknown', title, more: more.trim(), focus: null, order: null, notes };
 }
@@ -136,7 +141,9 @@ function explainResponse(steps: readonly StoryStep[], answer: StoryStep, members
   });
   const name = memberName(member);
   if (!isCut && hasReceivedMessage) return '';
-  const responseText = hasReceivedMessage ? `${name} answered.` : `${name} answered from its own copy, without asking the others.`;
+  const responseText = hasReceivedMessage
+    ? `${name} answered.`
+    : `${name} answered from its own copy, without asking the others.`;
   const other = leader === undefined ? '' : ` and did not know that ${memberName(leader.member)} had taken over`;
   if (isCut) return `${responseText} It was cut off${other}.`;
   return leader === undefined ? responseText : `${responseText} By then, ${memberName(leader.member)} led.`;

@@ -65,7 +65,9 @@ describe('a saved page', () => {
     const linked = await openContent(await renderPage({ told }, 'https://example.org/lab/#cluster?raft=3&seed=9&at=5'));
     expect(linked.finding).toEqual(finding);
     expect(linked.plan?.setup).toMatchObject({ protocol: 'raft', members: 3, seed: 9 });
-    const end = await openContent(await renderPage({ told: { ...told, steps: told.steps.slice(-40) } }, '', ['Replay it.']));
+    const end = await openContent(
+      await renderPage({ told: { ...told, steps: told.steps.slice(-40) } }, '', ['Replay it.']),
+    );
     expect(end).toMatchObject({ plan: null, finding: { title: finding.title, notes: ['Replay it.'] } });
   });
 
@@ -151,7 +153,9 @@ describe('a trace', () => {
 
   test('a trace of an unknown scenario is rejected with advice', async () => {
     const text = readExample('stale-read.trace.json').replace('"raft-steady"', '"constructor"');
-    await expect(openContent(text)).rejects.toThrow(/scenario "constructor", which the page does not have. .*--scenario/);
+    await expect(openContent(text)).rejects.toThrow(
+      /scenario "constructor", which the page does not have. .*--scenario/,
+    );
   });
 });
 
@@ -174,7 +178,12 @@ describe('a history', () => {
 
   test.each<[string, readonly Partial<HistoryEvent>[], Finding['result'], RegExp]>([
     ['a linearizable history', [{ type: 'invoke' }, {}], 'kept', /^One order explains/],
-    ['a history with a value that was never written', [{ type: 'invoke' }, { value: 7 }], 'broken', /which nobody had written/],
+    [
+      'a history with a value that was never written',
+      [{ type: 'invoke' }, { value: 7 }],
+      'broken',
+      /which nobody had written/,
+    ],
     ['a history with only an unknown outcome', [{ type: 'invoke' }, { type: 'info' }], 'unknown', /cannot decide/],
     ['a history without operations', [], 'unknown', /no operations/],
   ])('%s', async (_, events, result, title) => {
@@ -334,7 +343,9 @@ describe('a log with vector clocks', () => {
 
   test('reports an invalid clock with its line and the expected clock', async () => {
     const text = readExample('orders.shiviz').replace('"stock":1}', '"stock":3}');
-    await expect(openContent(text)).rejects.toThrow(/^Line \d+ has a wrong clock: stock: .* It says .*, and should say/);
+    await expect(openContent(text)).rejects.toThrow(
+      /^Line \d+ has a wrong clock: stock: .* It says .*, and should say/,
+    );
   });
 });
 
@@ -359,8 +370,16 @@ test('many clients share lanes, but never at the same time', () => {
 test('an event’s causal past and future are transitive across processes', () => {
   const builder = new ChartBuilder();
   for (const name of ['a', 'b', 'c']) builder.lanes.push({ name, type: 'process' });
-  const addMark = (lane: number, x: number): number => builder.mark({ id: x, lane, x, text: '', label: '', tone: 'plain' });
-  const [a1, b2, b3, c4, a5, c6] = [addMark(0, 1), addMark(1, 2), addMark(1, 3), addMark(2, 4), addMark(0, 5), addMark(2, 6)];
+  const addMark = (lane: number, x: number): number =>
+    builder.mark({ id: x, lane, x, text: '', label: '', tone: 'plain' });
+  const [a1, b2, b3, c4, a5, c6] = [
+    addMark(0, 1),
+    addMark(1, 2),
+    addMark(1, 3),
+    addMark(2, 4),
+    addMark(0, 5),
+    addMark(2, 6),
+  ];
   builder.arrow(a1, b2, '');
   builder.arrow(b3, c4, '');
   const chart = builder.finish(7, null);

@@ -164,7 +164,14 @@ class TraceChart {
     const end =
       id < 0
         ? -1
-        : this.#builder.mark({ id: -2 - id, lane, x, text: `Client ${client}: ${summary}.${outcomeText}`, label: '', tone });
+        : this.#builder.mark({
+            id: -2 - id,
+            lane,
+            x,
+            text: `Client ${client}: ${summary}.${outcomeText}`,
+            label: '',
+            tone,
+          });
     this.#builder.bar(pending.mark, end, x, summary, outcome);
     return end;
   }

@@ -2,7 +2,7 @@
 import './runs.css';
 import type { JSX } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
-import { ActionButton } from '../../page/act.tsx';
+import { ActionButton } from '../../page/action-button.tsx';
 import type { View, ViewProps } from '../../page/views.ts';
 import { formatAddress } from '../../run/address.ts';
 import { ownScenario } from '../../run/own-scenario.ts';

@@ -215,7 +215,7 @@ export function Diagram({ files }: { readonly files: Files }): JSX.Element {
     const element = canvas.current;
     const currentShapes = shapes.value;
     if (element === null || currentShapes === null) return;
-    const emphasis = { chosen: files.chosen.value, broken: files.broken.value, found: files.foundSet.value };
+    const emphasis = { chosen: files.chosen.value, broken: files.broken.value, found: files.matchSet.value };
     drawOn(element, size.value, (pen) => new Painter(pen, element).paint(currentShapes, size.value, emphasis));
   });
   /** Scrolls the lanes if they overflow. */
@@ -257,7 +257,7 @@ export function Diagram({ files }: { readonly files: Files }): JSX.Element {
           const moved = press.current?.moved ?? 0;
           press.current = null;
           if (moved > CLICK_PX || shapes.value === null) return;
-          files.choose(markAt(shapes.value, event.offsetX, event.offsetY));
+          files.select(markAt(shapes.value, event.offsetX, event.offsetY));
         }}
         onPointerCancel={() => (press.current = null)}
       />

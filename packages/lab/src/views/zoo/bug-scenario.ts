@@ -15,7 +15,7 @@ export interface BugScenario {
    * Returns the scenario that exposes a bug. The replicas report to the `tap` tracer, and record their writes in
    * `writeIndexes`. With `untilRead`, a lost write does not end the run until a client's read reveals it.
    */
-  readonly scenarioOf: (bug: ZooBug, tap: Tap, writeIndexes: WriteIndexes, untilRead: boolean) => AnyScenario;
+  readonly createScenario: (bug: ZooBug, tap: Tap, writeIndexes: WriteIndexes, untilRead: boolean) => AnyScenario;
   /** Whether the violation is visible in the picture. */
   readonly isVisible: (run: AnyRun, report: RunReport, writeIndexes: WriteIndexes) => boolean;
   /** Returns the acknowledged values that a run is about to lose. */
@@ -44,7 +44,7 @@ export function loadBugScenario({ protocol }: ZooBug): Promise<BugScenario> {
  * Returns a factory (`campaign`) for the scenario that a trace names, or null if it is not a zoo scenario. With
  * `keepsRule`, the bug is not injected.
  */
-export async function campaignOfTrace(
+export async function findTraceCampaign(
   name: string,
   keepsRule: boolean,
 ): Promise<{
@@ -54,10 +54,10 @@ export async function campaignOfTrace(
   const untilRead = name.endsWith(UNTIL_READ_SUFFIX);
   const bug = ZOO_BUGS.find((each) => scenarioName(each, untilRead) === name);
   if (bug === undefined) return null;
-  const { scenarioOf, adapter } = await loadBugScenario(bug);
+  const { createScenario, adapter } = await loadBugScenario(bug);
   // An empty ID matches no bug, so the scenario injects none.
   const injected = keepsRule ? { ...bug, id: '' } : bug;
-  return { campaign: ({ tap }) => scenarioOf(injected, tap, new Map(), untilRead), adapter };
+  return { campaign: ({ tap }) => createScenario(injected, tap, new Map(), untilRead), adapter };
 }
 
 /** Returns the name of the bug's scenario in traces. The page expects it to begin with the protocol. */

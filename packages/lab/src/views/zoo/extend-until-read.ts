@@ -12,14 +12,16 @@ const HEAL_DELAYS_US = [40_000, 600_000] as const;
  * Delays after the network heals. Replicas that detect the inconsistency stop, so they are restarted before the client
  * reads.
  */
-const AFTER_HEALING = { startsUs: 160_000, readsUs: [360_000, 1_160_000], waitsUs: 1_000_000 } as const;
+const AFTER_HEALING = { restartUs: 160_000, readDelaysUs: [360_000, 1_160_000], timeoutUs: 1_000_000 } as const;
 
 /** Returns a longer trace, which ends with a read that the checker rejects. Returns null if no read proves the loss. */
 export function extendUntilRead(bugScenario: BugScenario, bug: ZooBug, trace: Trace): Trace | null {
   const writeIndexes: WriteIndexes = new Map();
-  const report = new Run(bugScenario.scenarioOf(bug, () => null, writeIndexes, false).spec, trace.seed, { trace }).play();
+  const report = new Run(bugScenario.createScenario(bug, () => null, writeIndexes, false).spec, trace.seed, {
+    trace,
+  }).play();
   if (report.violation === null || report.trace === null) return null;
-  const { spec } = bugScenario.scenarioOf(bug, () => null, new Map(), true);
+  const { spec } = bugScenario.createScenario(bug, () => null, new Map(), true);
   const scripts = candidateScripts(report, bugScenario.lostWrites?.(report, writeIndexes) ?? []);
   for (const delayUs of HEAL_DELAYS_US) {
     const healedUs = report.violation.atUs + delayUs;
@@ -72,17 +74,17 @@ function faultStep(atUs: number, injectedFault: Fault): ScriptStep {
 function appendRead(spec: AnyScenario['spec'], lossyTrace: Trace, healedUs: number): Trace | null {
   const runUntil = (script: Script, endUs: number) => {
     // Extends the fault phase, because at its end the simulator would repair everything itself.
-    const troubleUs = endUs + AFTER_HEALING.waitsUs;
+    const troubleUs = endUs + AFTER_HEALING.timeoutUs;
     const trace: Trace = { ...lossyTrace, script, troubleUs, complete: true, hashes: [] };
     const run = new Run(spec, trace.seed, { trace });
     while (run.simulation.nowUs < endUs && run.step());
     return { trace, run, history: run.clients?.history ?? [] };
   };
-  const startsUs = healedUs + AFTER_HEALING.startsUs;
+  const startsUs = healedUs + AFTER_HEALING.restartUs;
   const { simulation } = runUntil(lossyTrace.script, startsUs).run;
   const stopped = simulation.ids.filter((id) => !simulation.member(id).alive);
   const repaired = [...lossyTrace.script, ...stopped.map((member) => faultStep(startsUs, { type: 'restart', member }))];
-  for (const readsUs of AFTER_HEALING.readsUs) {
+  for (const readsUs of AFTER_HEALING.readDelaysUs) {
     const atUs = healedUs + readsUs;
     const before = runUntil(repaired, atUs);
     const saved = before.history.findLast(({ f, key, type }) => f === 'write' && key === 'x' && type === 'ok')?.value;
@@ -91,9 +93,9 @@ function appendRead(spec: AnyScenario['spec'], lossyTrace: Trace, healedUs: numb
     const leaders = simulation.ids.filter((id) => before.run.simulation.member(id).status()?.leads === true);
     // Paxos replicas may diverge permanently. Then the leader can have the write while another replica lacks it.
     for (const member of leaders.length === 0 ? [] : new Set([...leaders, ...simulation.ids])) {
-      const operation = { ...write, member, f: 'read', value: null, timeoutUs: AFTER_HEALING.waitsUs };
+      const operation = { ...write, member, f: 'read', value: null, timeoutUs: AFTER_HEALING.timeoutUs };
       const script: Script = [...repaired, { atUs, do: 'operation', operation }];
-      const { trace, run, history } = runUntil(script, atUs + AFTER_HEALING.waitsUs);
+      const { trace, run, history } = runUntil(script, atUs + AFTER_HEALING.timeoutUs);
       if (run.violation !== null && history.at(-1)?.f === 'read') return { ...trace, violation: run.violation };
     }
   }

@@ -16,7 +16,7 @@ import {
 } from './bugs.ts';
 import type { WorldComparison } from './scenes.ts';
 import { type Search, searchInWorkers } from './search.ts';
-import { buildStory, listRequests, type StoryMoment, findMomentIndex } from './story.ts';
+import { buildStory, findMomentIndex, listRequests, type StoryMoment } from './story.ts';
 import type { ShrunkRun } from './trials.ts';
 
 export interface FailingRun {
@@ -103,7 +103,7 @@ export class Hunt {
   readonly at: ReadonlySignal<number>;
   readonly isOver: ReadonlySignal<boolean>;
   /** The run, compared with the same run without the bug; null until both are known. */
-  readonly compared: ReadonlySignal<WorldComparison | null>;
+  readonly comparison: ReadonlySignal<WorldComparison | null>;
 
   constructor(run: RunStore) {
     this.#run = run;
@@ -123,7 +123,7 @@ export class Hunt {
     });
     this.at = computed(() => findMomentIndex(this.story.value, run.atUs.value));
     this.isOver = computed(() => run.atUs.value >= (this.story.value.at(-1)?.atUs ?? Number.POSITIVE_INFINITY));
-    this.compared = computed(() => {
+    this.comparison = computed(() => {
       const [{ recording }, found] = [run, this.found.value];
       if (recording === null || found === null || this.story.value.length === 0) return null;
       const plan = { ...run.plan, setup: { ...run.setup.value, keepsRule: true } } as const;
@@ -148,10 +148,10 @@ export class Hunt {
         if (story.value.length > 0 && this.#isNewRun) this.show(0);
       }),
       effect(() => {
-        // Reading `compared` starts the bug-free run as soon as there is a story, so that it is ready after the guess.
-        if (this.compared.value === null || !this.#hasJustGuessed.value) return;
+        // Reading `comparison` starts the bug-free run as soon as there is a story, so that it is ready after the guess.
+        if (this.comparison.value === null || !this.#hasJustGuessed.value) return;
         this.#hasJustGuessed.value = false;
-        untracked(() => this.toDifference());
+        untracked(() => this.playToDifference());
       }),
       effect(() => {
         const atUs = this.#stopAtUs.value;
@@ -170,7 +170,7 @@ export class Hunt {
   }
 
   /** Offers the bugs of another protocol. */
-  offer(protocol: ZooProtocol): void {
+  selectProtocol(protocol: ZooProtocol): void {
     this.#run.viewState.value = protocol;
   }
 
@@ -193,7 +193,7 @@ export class Hunt {
   /** Goes back to the list of bugs. */
   leave(): void {
     this.search.stop();
-    this.offer(this.protocol.peek());
+    this.selectProtocol(this.protocol.peek());
   }
 
   guess(id: string): void {
@@ -204,7 +204,7 @@ export class Hunt {
   }
 
   /** Replays the story and clears the guess. */
-  again(): void {
+  replayStory(): void {
     this.guess('');
     this.show(0);
   }
@@ -229,13 +229,13 @@ export class Hunt {
   }
 
   /** Plays both runs up to their first difference. */
-  toDifference(): void {
-    const atUs = this.compared.peek()?.difference?.atUs;
+  playToDifference(): void {
+    const atUs = this.comparison.peek()?.difference?.atUs;
     if (atUs !== undefined) this.#playUpTo(atUs, 0);
   }
 
   /** Plays both runs up to the violation. */
-  toEnd(): void {
+  playToEnd(): void {
     this.#playUpTo(this.story.peek().at(-1)?.atUs ?? 0, this.#run.atUs.peek());
   }
 
@@ -244,7 +244,7 @@ export class Hunt {
     const run = this.#run;
     const isAlreadyPlaying = this.#stopAtUs.peek() === atUs;
     if (isAlreadyPlaying || matchMedia('(prefers-reduced-motion: reduce)').matches) return this.#showAt(atUs);
-    run.seek(Math.max(earliestUs, atUs - LEAD_IN_LATENCIES * (run.recording?.typicalUs ?? 0)));
+    run.seek(Math.max(earliestUs, atUs - LEAD_IN_LATENCIES * (run.recording?.typicalLatencyUs ?? 0)));
     this.#stopAtUs.value = atUs;
     run.play();
   }

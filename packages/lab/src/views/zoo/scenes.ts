@@ -3,8 +3,8 @@ import {
   assignFigures,
   type ClientOperation,
   clientsAt,
-  listOperations,
   formatKeyValue,
+  listOperations,
 } from '../../run/client-operations.ts';
 import type { Recording } from '../../run/recording.ts';
 import { markLost, type Scene, type SceneClient } from '../../run/scene.ts';
@@ -24,7 +24,8 @@ export function decorateScene(scene: Scene, story: readonly StoryMoment[], opera
   const victim = read === undefined ? -1 : figures[operations.findIndex((each) => isSameOperation(each, read))];
   const clients = sceneClients(scene, operations, figures).map((client, figure): SceneClient => {
     if (figure !== victim) return client;
-    const says = lost === '' ? `I get ${formatKeyValue(read?.value)}` : `You said ${lost.slice('x='.length)} was saved!`;
+    const says =
+      lost === '' ? `I get ${formatKeyValue(read?.value)}` : `You said ${lost.slice('x='.length)} was saved!`;
     return { ...client, says, mood: 'protests', member: read?.member ?? 0 };
   });
   return { ...scene, members, clients };
@@ -46,14 +47,16 @@ export function decorateWorlds(
 ): Worlds<Scene> {
   const { recordings, difference, requests } = comparison;
   const { withRule, withoutRule } = scenes;
-  const isBeforeDifference = withRule.atUs <= (difference?.atUs ?? 0) && difference?.atUs !== recordings.withoutRule.endUs;
+  const isBeforeDifference =
+    withRule.atUs <= (difference?.atUs ?? 0) && difference?.atUs !== recordings.withoutRule.endUs;
   const differingRequest = isBeforeDifference ? requests[difference?.request ?? -1] : undefined;
   const operations = differingRequest === undefined ? storyRequests(story) : [differingRequest];
   const decorated = decorateScene(withoutRule, story, operations);
   if (operations.length === 0) return { withRule, withoutRule: decorated };
   const others = listOperations(recordings.withRule, []);
   const withRuleOperations = operations.map((each): ClientOperation => {
-    const { value = each.value, end = null } = others[requests.findIndex((other) => isSameOperation(each, other))] ?? {};
+    const { value = each.value, end = null } =
+      others[requests.findIndex((other) => isSameOperation(each, other))] ?? {};
     return { ...each, value, end };
   });
   const clients = sceneClients(withRule, withRuleOperations, assignFigures(operations, withRule.members.length));

@@ -15,7 +15,7 @@ export type SearchResponse =
 
 /** A worker, or a test double. */
 export interface Searcher {
-  readonly ask: (request: SearchRequest, onResponse: (response: SearchResponse) => void) => void;
+  readonly request: (request: SearchRequest, onResponse: (response: SearchResponse) => void) => void;
   readonly end: () => void;
 }
 
@@ -77,7 +77,8 @@ export class Search {
   }
 
   #assignWork(searcher: Searcher): void {
-    const failingSeed = this.isWaiting.peek() && !this.#isShrinking ? findFirstFailure(this.trials.peek(), this.#afterSeed) : null;
+    const failingSeed =
+      this.isWaiting.peek() && !this.#isShrinking ? findFirstFailure(this.trials.peek(), this.#afterSeed) : null;
     if (failingSeed !== null) {
       this.#isShrinking = true;
       return this.#dispatch(searcher, 'shorten', failingSeed);
@@ -89,7 +90,7 @@ export class Search {
   }
 
   #dispatch(searcher: Searcher, type: SearchRequest['type'], seed: number): void {
-    searcher.ask({ type, bug: this.#bug, seed }, (response) => {
+    searcher.request({ type, bug: this.#bug, seed }, (response) => {
       if (response.type === 'tried') {
         this.trials.value = new Map(this.trials.peek()).set(seed, response.trial);
       } else {
@@ -118,7 +119,7 @@ export function searchInWorkers(
     const worker = new Worker(new URL('./worker.ts', import.meta.url), { type: 'module' });
     worker.onerror = ({ message }) => onError(`The search has failed: ${message}`);
     return {
-      ask: (request, onResponse) => {
+      request: (request, onResponse) => {
         worker.onmessage = ({ data }) => onResponse(data);
         worker.postMessage(request);
       },

@@ -7,7 +7,7 @@ import type { HistoryEvent } from '@polder/core/checkers';
 import type { TracedViolation } from '@polder/core/simulation';
 import type { Words } from '../../ring/names.tsx';
 import { partitionGroups } from '../../ring/river.ts';
-import { type ClientOperation, listOperations, formatKeyValue } from '../../run/client-operations.ts';
+import { type ClientOperation, formatKeyValue, listOperations } from '../../run/client-operations.ts';
 import { countUntil, latest, type MemberState, type Moment, type Recording } from '../../run/recording.ts';
 import { memberName } from '../../run/scene.ts';
 import type { ZooBug } from './bugs.ts';
@@ -89,7 +89,11 @@ function explainLossUntilRead(recording: Recording, asked: readonly ClientOperat
   if (last?.f !== 'read' || last.end?.atUs !== recording.endUs || write === undefined || healedUs === undefined)
     return null;
   const lost = `x=${String(write.value)}`;
-  const before = buildLeaderMoments(recording, asked, healedUs, lost).map((stop) => ({ ...stop, isEnd: false, lost: '' }));
+  const before = buildLeaderMoments(recording, asked, healedUs, lost).map((stop) => ({
+    ...stop,
+    isEnd: false,
+    lost: '',
+  }));
   const atUs = last.beganUs - 1;
   before.push(...explainSelfStop(recording, lost, write, before.at(-1)?.atUs ?? 0, atUs));
   const lossMoment = {
@@ -168,7 +172,11 @@ function describeCopies(recording: Recording, reader: number, lost: string, from
   const recovered = memberIds(recording).filter((id) => !isUp(recording, id, fromUs) && isUp(recording, id, atUs));
   return {
     title: `${formatWrite(lost)} is ${holders.length === 0 ? 'replaced' : 'ignored'}`,
-    main: joinWords(describePartitionChange(recording, fromUs, atUs), buildSentence(recovered, 'starts again', 'start again'), main),
+    main: joinWords(
+      describePartitionChange(recording, fromUs, atUs),
+      buildSentence(recovered, 'starts again', 'start again'),
+      main,
+    ),
     more,
   };
 }
@@ -190,7 +198,9 @@ function buildLeaderMoments(
   const commitPosition = all.findIndex(({ saved }) => saved.includes(lost));
   // The commit of the lost write is always included, however much happens after it.
   const first = Math.max(0, all.length + 1 - MAX_MOMENTS);
-  const milestones = all.filter((_, i) => i === commitPosition || i >= first + (commitPosition >= 0 && commitPosition < first ? 1 : 0));
+  const milestones = all.filter(
+    (_, i) => i === commitPosition || i >= first + (commitPosition >= 0 && commitPosition < first ? 1 : 0),
+  );
   let beforeUs = 0;
   return milestones.map((outcome, i) => {
     const { leader, saved } = outcome;
@@ -205,7 +215,9 @@ function buildLeaderMoments(
     const stop = { atUs, asked: write !== undefined && (text === lost || answeredUs <= atUs) ? [write] : [] };
     if (text === undefined) {
       const leaderLacksWrite =
-        commitPosition >= 0 && all.indexOf(outcome) > commitPosition && !findHolders(recording, lost, atUs).includes(leader);
+        commitPosition >= 0 &&
+        all.indexOf(outcome) > commitPosition &&
+        !findHolders(recording, lost, atUs).includes(leader);
       const introduction = i === 0 ? ['The leader takes what clients write, and copies it to the others.'] : [];
       const more = leaderLacksWrite ? [leader, ` does not have ${formatWrite(lost)}.`] : introduction;
       return { ...stop, title: `${memberName(leader)} leads`, main: joinWords(before, elected), more };
@@ -234,7 +246,9 @@ export function findMomentIndex(story: readonly StoryMoment[], atUs: number): nu
  * an index that was committed before.
  */
 function momentsWithCommit({ moments, history }: Recording, lost: string): readonly Moment[] {
-  const acknowledged = history.find(({ type, f, value }) => type === 'ok' && f === 'write' && `x=${String(value)}` === lost);
+  const acknowledged = history.find(
+    ({ type, f, value }) => type === 'ok' && f === 'write' && `x=${String(value)}` === lost,
+  );
   if (acknowledged === undefined || moments.some(({ type, text }) => type === 'saved' && text === lost)) return moments;
   const saved: Moment = { atUs: acknowledged.time, type: 'saved', member: 0, text: lost, index: 0 };
   return [...moments, saved].sort((a, b) => a.atUs - b.atUs);
@@ -436,7 +450,9 @@ function describeWrongAnswer(asked: readonly ClientOperation[], before: Words): 
     .at(-1);
   const earlierReadPhrase = known?.f === 'read' ? 'another client had read' : '';
   const more =
-    earlierReadPhrase === '' ? `But ${formatKeyValue(known?.value)} was saved before.` : `But ${earlierReadPhrase} ${formatKeyValue(known?.value)} before.`;
+    earlierReadPhrase === ''
+      ? `But ${formatKeyValue(known?.value)} was saved before.`
+      : `But ${earlierReadPhrase} ${formatKeyValue(known?.value)} before.`;
   return {
     title: 'An old answer',
     asked: known === undefined ? [read] : [known, read],

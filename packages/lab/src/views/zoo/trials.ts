@@ -82,7 +82,7 @@ function renumberValues(trace: Trace): Trace {
 /** Runs a seed or its trace. Violations that the picture cannot show are not counted as failures. */
 function runSeed(bugScenario: BugScenario, bug: ZooBug, seed: number, options: RunOptions): RunReport {
   const writeIndexes: WriteIndexes = new Map();
-  const run = new Run(bugScenario.scenarioOf(bug, () => null, writeIndexes, false).spec, seed, options);
+  const run = new Run(bugScenario.createScenario(bug, () => null, writeIndexes, false).spec, seed, options);
   const report = run.play();
   const hasEnoughMembers = report.members >= (bug.protocol === 'pbft' ? MIN_REPLICAS.pbft : MIN_REPLICAS.others);
   const isExpectedRule = RULES[bug.guarantee].includes(report.violation?.rule ?? '');

@@ -2,7 +2,7 @@
 import './zoo.css';
 import type { JSX } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
-import { ActionButton } from '../../page/act.tsx';
+import { ActionButton } from '../../page/action-button.tsx';
 import { useSize } from '../../page/size.ts';
 import type { View, ViewProps } from '../../page/views.ts';
 import { Sentence } from '../../ring/names.tsx';
@@ -14,7 +14,7 @@ import { TwoWorlds } from '../../worlds/two-worlds.tsx';
 import { MembersTable } from '../cluster/members-table.tsx';
 import { bugsOfProtocol, findPaper, formatCitation, ZOO_PROTOCOLS, type ZooProtocol } from './bugs.ts';
 import { describeOutcome, type FailingRun, formatHeadline, getHunt, type Hunt, quizOptions } from './hunt.ts';
-import { buildThumbnail, PICTURE, type Picture, layOutSeedStrip } from './pictures.ts';
+import { buildThumbnail, layOutSeedStrip, PICTURE, type Picture } from './pictures.ts';
 import { decorateScene, decorateWorlds } from './scenes.ts';
 import type { StoryMoment } from './story.ts';
 
@@ -95,14 +95,20 @@ function BugPicker({ hunt }: { readonly hunt: Hunt }): JSX.Element {
       <div class="caption">
         <h1>Find the bug.</h1>
         <p class="more">
-          {INTRODUCTIONS[hunt.protocol.value]} The page finds a run in which it does harm. Can you see which rule they break?
+          {INTRODUCTIONS[hunt.protocol.value]} The page finds a run in which it does harm. Can you see which rule they
+          break?
         </p>
       </div>
       <fieldset class="protocols">
         <legend class="unseen">Protocol</legend>
         {ZOO_PROTOCOLS.map((id) => (
           <label key={id}>
-            <input type="radio" name="protocol" checked={id === hunt.protocol.value} onChange={() => hunt.offer(id)} />
+            <input
+              type="radio"
+              name="protocol"
+              checked={id === hunt.protocol.value}
+              onChange={() => hunt.selectProtocol(id)}
+            />
             <span>{PROTOCOLS[id].name}</span>
           </label>
         ))}
@@ -137,7 +143,7 @@ function AnswerReveal({ hunt, found }: { readonly hunt: Hunt; readonly found: Fa
   const paper = findPaper(bug);
   const isOver = hunt.isOver.value;
   // The first difference and the end can be the same moment, as is common with a stale read.
-  const hasSeparateEnd = hunt.compared.value?.difference?.atUs !== hunt.story.value.at(-1)?.atUs;
+  const hasSeparateEnd = hunt.comparison.value?.difference?.atUs !== hunt.story.value.at(-1)?.atUs;
   // Scrolls to the top, because on a phone the user has scrolled down to reach the answers.
   useEffect(() => scrollTo({ top: 0 }), []);
   return (
@@ -147,7 +153,7 @@ function AnswerReveal({ hunt, found }: { readonly hunt: Hunt; readonly found: Fa
           {isRight ? 'Yes, they broke this rule:' : 'That rule held. They broke this one:'}
         </p>
         <h1>{bug.rule}</h1>
-        <p class="more">{bug.why}</p>
+        <p class="more">{bug.rationale}</p>
         <p class="source">
           <a href={paper.url} target="_blank" rel="noreferrer">
             Read it in {paper.name}, {bug.section}
@@ -160,7 +166,7 @@ function AnswerReveal({ hunt, found }: { readonly hunt: Hunt; readonly found: Fa
             icon={isOver ? 'leftMost' : 'rightMost'}
             label={isOver ? 'See the first difference' : 'See how both worlds end'}
             shortcut="Enter"
-            onClick={() => (isOver ? hunt.toDifference() : hunt.toEnd())}
+            onClick={() => (isOver ? hunt.playToDifference() : hunt.playToEnd())}
           />
         )}
         <ActionButton
@@ -169,7 +175,7 @@ function AnswerReveal({ hunt, found }: { readonly hunt: Hunt; readonly found: Fa
           shortcut="N"
           onClick={() => hunt.findNext()}
         />
-        <ActionButton icon="repeat" label="Watch it again" shortcut="W" onClick={() => hunt.again()} />
+        <ActionButton icon="repeat" label="Watch it again" shortcut="W" onClick={() => hunt.replayStory()} />
         <ActionButton icon="back" label="Another bug" shortcut="B" onClick={() => hunt.leave()} />
       </div>
     </>
@@ -179,7 +185,8 @@ function AnswerReveal({ hunt, found }: { readonly hunt: Hunt; readonly found: Fa
 function Stage({ run }: ViewProps): JSX.Element {
   const hunt = getHunt(run);
   const found = hunt.found.value;
-  if (found === null) return hunt.search.isWaiting.value ? <SeedStripView hunt={hunt} found={null} /> : <BugList hunt={hunt} />;
+  if (found === null)
+    return hunt.search.isWaiting.value ? <SeedStripView hunt={hunt} found={null} /> : <BugList hunt={hunt} />;
   // The comparison is shown only after the user has guessed, because the bug-free run would give the answer away.
   if (found.guess !== '') return <Comparison run={run} found={found} />;
   const scene = run.scene.value;
@@ -196,7 +203,7 @@ function Stage({ run }: ViewProps): JSX.Element {
 
 function Comparison({ run, found }: ViewProps & { readonly found: FailingRun }): JSX.Element {
   const hunt = getHunt(run);
-  const comparison = hunt.compared.value;
+  const comparison = hunt.comparison.value;
   const scene = run.scene.value;
   if (comparison === null || scene === null) return <TwoWorlds scenes={null} difference={null} />;
   const { recordings, difference } = comparison;

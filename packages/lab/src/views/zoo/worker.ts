@@ -2,7 +2,7 @@
 
 import { loadBugScenario } from './bug-scenario.ts';
 import { findBug } from './bugs.ts';
-import type { SearchResponse, SearchRequest } from './search.ts';
+import type { SearchRequest, SearchResponse } from './search.ts';
 import { runTrial, shrinkRun } from './trials.ts';
 
 onmessage = async ({ data: { type, bug: id, seed } }: MessageEvent<SearchRequest>): Promise<void> => {

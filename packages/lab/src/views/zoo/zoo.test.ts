@@ -6,21 +6,24 @@ import { ZOO_BUGS } from './bugs.ts';
 import { findFailingRun, getBug } from './failing.test-support.ts';
 import { type FailingRun, formatFailingRun, formatHeadline, parseFailingRun, quizOptions } from './hunt.ts';
 import { buildThumbnail, layOutSeedStrip } from './pictures.ts';
-import { findFirstFailure, Search, type Searcher, type SearchResponse, type SearchRequest } from './search.ts';
+import { findFirstFailure, Search, type Searcher, type SearchRequest, type SearchResponse } from './search.ts';
 import { findMomentIndex } from './story.ts';
 import type { Trial } from './trials.ts';
 
 describe('the list of bugs', () => {
-  test.each(ZOO_BUGS.map((bug) => [bug.id, bug] as const))('%s exists in the zoo, cites the same section, and has three wrong answers', (id, bug) => {
-    const zooEntry = BUGS.find((each) => each.id === id) ?? expect.fail('the zoo has no such bug');
-    if (bug.protocol === 'raft') expect(zooEntry.caughtBy).toHaveProperty('raft');
-    const [section = ''] = /§[\d.]+|Figure 2/.exec(bug.section) ?? [];
-    // For these bugs, the zoo cites another paper with the same rule.
-    const citedElsewhere = ['r9-leader-reads-unconfirmed', 'b11-reads-without-order'];
-    if (!citedElsewhere.includes(id)) expect(zooEntry.source).toContain(section);
-    expect(new Set([id, ...bug.others]).size).toBe(4);
-    expect(bug.others.map((other) => getBug(other).protocol)).toEqual(Array(3).fill(bug.protocol));
-  });
+  test.each(ZOO_BUGS.map((bug) => [bug.id, bug] as const))(
+    '%s exists in the zoo, cites the same section, and has three wrong answers',
+    (id, bug) => {
+      const zooEntry = BUGS.find((each) => each.id === id) ?? expect.fail('the zoo has no such bug');
+      if (bug.protocol === 'raft') expect(zooEntry.caughtBy).toHaveProperty('raft');
+      const [section = ''] = /§[\d.]+|Figure 2/.exec(bug.section) ?? [];
+      // For these bugs, the zoo cites another paper with the same rule.
+      const citedElsewhere = ['r9-leader-reads-unconfirmed', 'b11-reads-without-order'];
+      if (!citedElsewhere.includes(id)) expect(zooEntry.source).toContain(section);
+      expect(new Set([id, ...bug.others]).size).toBe(4);
+      expect(bug.others.map((other) => getBug(other).protocol)).toEqual(Array(3).fill(bug.protocol));
+    },
+  );
 });
 
 describe('the story of a failing run', () => {
@@ -144,7 +147,7 @@ describe('the search', () => {
     const pending: (() => void)[] = [];
     const found: (number | null)[] = [];
     const newSearcher = (): Searcher => ({
-      ask: ({ type, seed }: SearchRequest, onAnswer: (answer: SearchResponse) => void) => {
+      request: ({ type, seed }: SearchRequest, onAnswer: (answer: SearchResponse) => void) => {
         const trial: Trial = { seed, events: 100, isFailure: FAILURES.has(seed) };
         const short = seed === unshowableSeed ? null : { ...SHRUNK, seed };
         pending.push(() => onAnswer(type === 'try' ? { type: 'tried', trial } : { type: 'shortened', short }));

@@ -8,7 +8,7 @@ import { loopbackMembers } from '@polder/test-support/ports';
 import { Etcd3 } from 'etcd3';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { type Member, startMember } from '../../embed/member/member.ts';
-import { Client, grant, enableAuth } from '../../testing/client.ts';
+import { Client, enableAuth, grant } from '../../testing/client.ts';
 
 const DENIED = { code: 7, message: 'etcdserver: permission denied' };
 const USER_EMPTY = { code: 3, message: 'etcdserver: user name is empty' };
@@ -30,10 +30,10 @@ describe('one member with authentication', () => {
     member = await startMember({ name: 'm1', members: [self], breakable: true });
     await member.put('secret', 'hidden');
     await member.registers.write('secret', 'hidden');
-    anonymous = await Client.of(member);
+    anonymous = await Client.connect(member);
     await enableAuth(anonymous);
-    root = await anonymous.as('root');
-    ann = await anonymous.as('ann');
+    root = await anonymous.loginAs('root');
+    ann = await anonymous.loginAs('ann');
   });
 
   afterAll(async () => {
@@ -55,7 +55,7 @@ describe('one member with authentication', () => {
   test('rejects wrong passwords and invalid tokens, without revealing details', async () => {
     const failed = { code: 3, message: 'etcdserver: authentication failed, invalid user ID or password' };
     for (const name of ['ann', 'nix']) await expect(anonymous.login(name, 'wrong')).rejects.toMatchObject(failed);
-    const forged = await Client.of(member, 'KzyvqzSwzVLjRfhX.12');
+    const forged = await Client.connect(member, 'KzyvqzSwzVLjRfhX.12');
     await expect(forged.get('a')).rejects.toMatchObject({ code: 16, message: 'etcdserver: invalid auth token' });
     await forged.close();
   });
@@ -100,7 +100,9 @@ describe('one member with authentication', () => {
     await expect(anonymous.keepAlive(lease)).rejects.toMatchObject(USER_EMPTY);
     await expect(grantLease(anonymous)).rejects.toMatchObject(USER_EMPTY);
     const timeToLiveRequest = { ID: lease, keys: true };
-    await expect(ann.call('Lease/LeaseTimeToLive', rpc.LeaseTimeToLiveRequest, timeToLiveRequest)).rejects.toMatchObject(DENIED);
+    await expect(
+      ann.call('Lease/LeaseTimeToLive', rpc.LeaseTimeToLiveRequest, timeToLiveRequest),
+    ).rejects.toMatchObject(DENIED);
     expect((await ann.lock('a/lock')).length).toBeGreaterThan(0);
     await expect(ann.lock('secret')).rejects.toMatchObject({ message: DENIED.message });
   });
@@ -157,14 +159,14 @@ describe('members of a cluster', () => {
   test('a token issued by one member is accepted by the others immediately', async () => {
     const addresses = await loopbackMembers(3);
     members = await Promise.all(addresses.map(({ name }) => startMember({ name, members: addresses })));
-    clients = await Promise.all(members.map((member) => Client.of(member)));
+    clients = await Promise.all(members.map((member) => Client.connect(member)));
     const [first] = clients;
     if (first === undefined) throw new Error('there are three');
     await enableAuth(first);
     for (let round = 0; round < 3; round++) {
       const token = await first.login('ann', 'ann');
       for (const member of members) {
-        const client = await Client.of(member, token);
+        const client = await Client.connect(member, token);
         clients.push(client);
         await client.put('a');
       }
@@ -176,7 +178,7 @@ describe('members of a cluster', () => {
     members = await Promise.all(addresses.map(({ name }) => startMember({ name, members: addresses })));
     const [last, ...others] = members;
     if (last === undefined) throw new Error('there are three');
-    const client = await Client.of(last);
+    const client = await Client.connect(last);
     clients.push(client);
     await enableAuth(client);
     await Promise.all(others.map((member) => member.close()));
@@ -200,14 +202,14 @@ describe('members of a cluster', () => {
         name: 'm1',
       });
       members = [member];
-      const client = await Client.of(member);
+      const client = await Client.connect(member);
       clients.push(client);
       return client;
     };
     const before = await start();
     await enableAuth(before);
     const password = 'correct-horse-battery';
-    const root = await before.as('root');
+    const root = await before.loginAs('root');
     await root.call('Auth/UserChangePassword', rpc.AuthUserChangePasswordRequest, { name: 'ann', password });
     const token = await before.login('ann', password);
     await members[0]?.close();
@@ -218,7 +220,7 @@ describe('members of a cluster', () => {
     }
     const after = await start();
     await expect(after.get('a')).rejects.toMatchObject(USER_EMPTY);
-    const ann = await after.as('ann', password);
+    const ann = await after.loginAs('ann', password);
     await ann.put('a');
     await expect(ann.get('b')).rejects.toMatchObject(DENIED);
     // The owner of the process does not need root's password.

@@ -78,7 +78,7 @@ export class Access {
    * just started, if the token may be newer than this member's state, or if a password must be checked. Throws a
    * GrpcError `unavailable`, `resourceExhausted` or `deadlineExceeded` if the caller cannot be determined.
    */
-  callerOf(requester: Requester): Caller | Promise<Caller> {
+  identifyCaller(requester: Requester): Caller | Promise<Caller> {
     const started = this.#startGuard.wait(requester.path);
     return started === null ? this.#identify(requester) : started.then(() => this.#identify(requester));
   }
@@ -92,11 +92,13 @@ export class Access {
       headers.authorization,
       headers['grpc-metadata-authorization'],
     ].find((each) => typeof each === 'string' && each !== '') as string | undefined;
-    if (authHeader === undefined) return certificateName === null ? NOBODY : this.#identifyByCertificate(certificateName);
+    if (authHeader === undefined)
+      return certificateName === null ? NOBODY : this.#identifyByCertificate(certificateName);
     const [, scheme = '', credentials = authHeader] = /^(basic|bearer) +(.*)$/i.exec(authHeader) ?? [];
     if (scheme.toLowerCase() === 'basic') return this.#identifyByPassword(credentials, requester);
-    if (this.#webTokens !== null) return this.#identifyByClaims(this.#webTokens.claimsOf(credentials), requester.path);
-    return this.#tokens.callerOf(this.#host.nowUs(), credentials) ?? this.#catchUpAndCheckToken(credentials);
+    if (this.#webTokens !== null)
+      return this.#identifyByClaims(this.#webTokens.verifyClaims(credentials), requester.path);
+    return this.#tokens.findCaller(this.#host.nowUs(), credentials) ?? this.#catchUpAndCheckToken(credentials);
   }
 
   /** Checks a signed token's claims against the users that this member knows. */
@@ -153,7 +155,9 @@ export class Access {
     const colons = [...text.matchAll(/:/g)].map(({ index }) => index);
     const splits = colons.map((at): [string, string] => [text.slice(0, at), text.slice(at + 1)]);
     const existingUserSplits = splits.filter(([name]) => this.#startGuard.users.auth.user(name) !== undefined);
-    return existingUserSplits.length === 0 ? [splits[0] ?? [text, '']] : existingUserSplits.slice(0, MAX_CREDENTIAL_SPLITS);
+    return existingUserSplits.length === 0
+      ? [splits[0] ?? [text, '']]
+      : existingUserSplits.slice(0, MAX_CREDENTIAL_SPLITS);
   }
 
   #checkPassword(name: string, password: string, signal: AbortSignal, address: string): Promise<boolean> {
@@ -166,7 +170,7 @@ export class Access {
 
   async #catchUpAndCheckToken(token: string): Promise<Caller> {
     await this.#catchUp();
-    return this.#tokens.callerOf(this.#host.nowUs(), token) ?? UNKNOWN_CALLER;
+    return this.#tokens.findCaller(this.#host.nowUs(), token) ?? UNKNOWN_CALLER;
   }
 
   /** Waits briefly for a linearizable read barrier, so that this member's state is up to date. Ignores failures. */
@@ -183,7 +187,7 @@ export class Access {
   }
 
   /** Sets the callback that gets a log message when the queue of password checks is full. */
-  reportTo(onFull: (message: string) => void): void {
+  setOverloadListener(onFull: (message: string) => void): void {
     this.#passwords.queue.onFull = onFull;
   }
 
@@ -192,7 +196,7 @@ export class Access {
   }
 
   /** Returns a login service for clients at `address`. Logins are queued fairly by address. */
-  from(address: string): LoginService {
+  loginServiceFor(address: string): LoginService {
     return {
       hash: (...args) => this.hash(...args),
       logIn: (...args) => this.logIn(...args, address),

@@ -28,7 +28,7 @@ function createMachineWithRoot(): KvStateMachine {
 
 test('after a restart, the cached users apply until the state has caught up', () => {
   const { auth } = createMachineWithRoot();
-  new AuthCache(directory).keep(auth);
+  new AuthCache(directory).save(auth);
   const next = new AuthCache(directory);
   const cachedUsers = next.newerThan(new KvStateMachine().auth);
   if (cachedUsers === null || cachedUsers === 'unreadable') throw new Error('there is a note');
@@ -37,7 +37,7 @@ test('after a restart, the cached users apply until the state has caught up', ()
 });
 
 test('a cluster that never had authentication stores nothing', () => {
-  new AuthCache(directory).keep(new KvStateMachine().auth);
+  new AuthCache(directory).save(new KvStateMachine().auth);
   expect(readdirSync(directory)).toEqual([]);
 });
 
@@ -46,7 +46,7 @@ test('a damaged file is reported as unreadable, and is replaced later', () => {
   const cache = new AuthCache(directory);
   const { auth } = createMachineWithRoot();
   expect(cache.newerThan(auth)).toBe('unreadable');
-  cache.keep(auth);
+  cache.save(auth);
   expect(cache.newerThan(auth)).toBeNull();
 });
 
@@ -54,9 +54,9 @@ test('users stay cached in memory if the write fails, and are stored later', () 
   const missing = join(directory, 'missing');
   const cache = new AuthCache(missing);
   const { auth } = createMachineWithRoot();
-  expect(() => cache.keep(auth)).toThrow('ENOENT');
+  expect(() => cache.save(auth)).toThrow('ENOENT');
   expect(cache.newerThan(new KvStateMachine().auth)).toMatchObject({ auth: { enabled: true } });
   mkdirSync(missing);
-  cache.keep(auth);
+  cache.save(auth);
   expect(readdirSync(missing)).toEqual(['access']);
 });

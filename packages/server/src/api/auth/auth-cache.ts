@@ -52,7 +52,7 @@ export class AuthCache {
    * Stores the users. The file is durable when this returns, before any client learns of the change. Clusters that
    * never enabled authentication have no file. Throws the file system's error.
    */
-  keep(auth: Auth): void {
+  save(auth: Auth): void {
     if (this.#directory === null || (this.has(auth) && this.#isStored)) return;
     const writer = new ByteWriter();
     auth.save(writer);

@@ -28,9 +28,9 @@ describe('a member with users', () => {
 
   beforeEach(async () => {
     member = await startMember(SELF);
-    anonymous = await Client.of(member);
+    anonymous = await Client.connect(member);
     await enableAuth(anonymous);
-    root = await anonymous.as('root');
+    root = await anonymous.loginAs('root');
   });
 
   afterEach(async () => {
@@ -62,7 +62,7 @@ describe('a member with users', () => {
     expect(await read({ authorization: basic('ann:ops:x:y') })).toBe(200);
     expect(await read({ authorization: basic('ann:ann') })).toBe(200);
     expect(await read({ authorization: basic('ann:ops:x') })).toBe(401);
-    await (await anonymous.as('ann:ops', 'x:y')).get('a');
+    await (await anonymous.loginAs('ann:ops', 'x:y')).get('a');
   });
 
   test('accepts a password while an administrator resets it to the same value', async () => {
@@ -134,7 +134,7 @@ describe('a member without users', () => {
 
   beforeEach(async () => {
     member = await startMember({ ...SELF, breakable: false });
-    anonymous = await Client.of(member);
+    anonymous = await Client.connect(member);
   });
 
   afterEach(async () => {
@@ -197,7 +197,7 @@ describe('client certificates', () => {
     const member = await startMember({ ...SELF, clientTls });
     const clients = names.map(async (name) => {
       const { certFile, keyFile } = await authority.issue(name);
-      return Client.of(member, '', { ca: pem(authority.caFile), cert: pem(certFile), key: pem(keyFile) });
+      return Client.connect(member, '', { ca: pem(authority.caFile), cert: pem(certFile), key: pem(keyFile) });
     });
     return [member, ...(await Promise.all(clients))];
   }
@@ -213,7 +213,7 @@ describe('client certificates', () => {
     expect(await root.get('secret')).toEqual(['hidden']);
     await expect(stranger.get('a')).rejects.toThrow();
     // An explicit user name takes precedence over the certificate.
-    expect(await (await ann.as('root')).get('secret')).toEqual(['hidden']);
+    expect(await (await ann.loginAs('root')).get('secret')).toEqual(['hidden']);
     await Promise.all([root, ann, stranger].map((client) => client.close()));
     await member.close();
   });

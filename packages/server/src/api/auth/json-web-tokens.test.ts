@@ -58,18 +58,18 @@ test.each([
 ])('%s: a token is valid wherever the public key is known, and with no other key', (method, { key, pub }) => {
   const token = createTokens(`jwt,sign-method=${method},priv-key=${key},pub-key=${pub}`).issue(ANN);
   const checker = createTokens(`jwt,sign-method=${method},pub-key=${pub}`);
-  expect(checker.claimsOf(token)).toMatchObject(ANN);
+  expect(checker.verifyClaims(token)).toMatchObject(ANN);
   const [header, , signature] = token.split('.');
   const root = Buffer.from(JSON.stringify({ username: 'root', revision: 8 })).toString('base64url');
-  expect(checker.claimsOf(`${header}.${root}.${signature}`)).toBeNull();
+  expect(checker.verifyClaims(`${header}.${root}.${signature}`)).toBeNull();
   expect(() => checker.issue(ANN)).toThrow('auth: token signing attempted with verify-only key');
 });
 
 test('HS256, HS384 and HS512 need the same secret', () => {
   for (const method of ['HS256', 'HS384', 'HS512']) {
     const token = createTokens(`jwt,sign-method=${method},priv-key=${secret}`).issue(ANN);
-    expect(createTokens(`jwt,sign-method=${method},priv-key=${secret}`).claimsOf(token)).toMatchObject(ANN);
-    expect(createTokens(`jwt,sign-method=${method},priv-key=${rsa.pub}`).claimsOf(token)).toBeNull();
+    expect(createTokens(`jwt,sign-method=${method},priv-key=${secret}`).verifyClaims(token)).toMatchObject(ANN);
+    expect(createTokens(`jwt,sign-method=${method},priv-key=${rsa.pub}`).verifyClaims(token)).toBeNull();
   }
 });
 
@@ -95,19 +95,19 @@ test('a weak or public key gets a warning that names its file', () => {
 
 test('a token cannot choose its verification algorithm', () => {
   const tokens = createTokens(RS256);
-  expect(tokens.claimsOf(forge({ alg: 'RS256', typ: 'JWT' }, ANN))).toMatchObject(ANN);
+  expect(tokens.verifyClaims(forge({ alg: 'RS256', typ: 'JWT' }, ANN))).toMatchObject(ANN);
   const unsigned = forge({ alg: 'none' }, ANN).replace(/[^.]*$/, '');
   const [signed = ''] = /^[^.]+\.[^.]+/.exec(forge({ alg: 'HS256' }, ANN)) ?? [];
   const publicKey = pairs.rsa.publicKey.export({ type: 'spki', format: 'pem' });
   const withPublicKey = `${signed}.${createHmac('sha256', publicKey).update(signed).digest('base64url')}`;
   const others = [unsigned, withPublicKey, forge({ alg: 'RS512' }, ANN), forge({}, ANN), '', 'a.b.c', 'bnVsbA.bnVsbA.'];
-  expect(others.map((token) => tokens.claimsOf(token))).toEqual(others.map(() => null));
+  expect(others.map((token) => tokens.verifyClaims(token))).toEqual(others.map(() => null));
 });
 
 test('a token is valid only between nbf and exp, and only with etcd’s claims', () => {
   const tokens = createTokens(RS256);
   const now = Math.floor(Date.now() / 1_000);
-  const claims = (extraClaims: object) => tokens.claimsOf(forge({ alg: 'RS256' }, { ...ANN, ...extraClaims }));
+  const claims = (extraClaims: object) => tokens.verifyClaims(forge({ alg: 'RS256' }, { ...ANN, ...extraClaims }));
   expect([claims({ exp: now + 60 }), claims({ nbf: now - 60 }), claims({ iss: 'login.example' })]).not.toContain(null);
   for (const wrong of [{ exp: now - 1 }, { nbf: now + 60 }, { exp: 'never' }, { username: 7 }, { revision: '8' }]) {
     expect(claims(wrong), JSON.stringify(wrong)).toBeNull();
@@ -151,6 +151,7 @@ test('an invalid setting is rejected, and the error names the reason', () => {
 
 test('a token with a critical header extension is invalid', () => {
   const tokens = createTokens(RS256);
-  expect(tokens.claimsOf(forge({ alg: 'RS256', x: 1 }, ANN))).toMatchObject(ANN);
-  for (const crit of [['x'], [], null]) expect(tokens.claimsOf(forge({ alg: 'RS256', x: 1, crit }, ANN))).toBeNull();
+  expect(tokens.verifyClaims(forge({ alg: 'RS256', x: 1 }, ANN))).toMatchObject(ANN);
+  for (const crit of [['x'], [], null])
+    expect(tokens.verifyClaims(forge({ alg: 'RS256', x: 1, crit }, ANN))).toBeNull();
 });

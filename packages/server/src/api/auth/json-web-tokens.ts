@@ -90,7 +90,7 @@ export class JsonWebTokens {
   }
 
   /** Returns null if the token is not valid now. */
-  claimsOf(token: string): Claims | null {
+  verifyClaims(token: string): Claims | null {
     const claims = this.#verifiedTokens.get(token) ?? this.#verify(token);
     if (claims === null) return null;
     const { exp = Number.POSITIVE_INFINITY, nbf = 0 } = claims;

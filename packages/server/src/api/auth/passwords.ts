@@ -55,7 +55,10 @@ export class Passwords {
       .update(password)
       .digest('base64');
     if (this.#verifiedProofs.has(proof)) return true;
-    const isValid = await unlessAborted(this.#checks.get(proof) ?? this.#check(proof, hash, password, queueKey), signal);
+    const isValid = await unlessAborted(
+      this.#checks.get(proof) ?? this.#check(proof, hash, password, queueKey),
+      signal,
+    );
     if (!isValid) await sleep(this.#failureDelayMs);
     return isValid;
   }

@@ -16,9 +16,9 @@ let ann: Client;
 beforeAll(async () => {
   const buckets = ['read/cart', 'write/cart'].map((prefix) => ({ prefix, admits: 'siblings' as const }));
   member = await startMember({ name: 'm1', members: await loopbackMembers(1), registers: { buckets } });
-  anonymous = await Client.of(member);
+  anonymous = await Client.connect(member);
   await enableAuth(anonymous);
-  const root = await anonymous.as('root');
+  const root = await anonymous.loginAs('root');
   for (const [name, permType] of [
     ['read', Type.READ],
     ['write', Type.WRITE],
@@ -26,7 +26,7 @@ beforeAll(async () => {
     const perm = { permType, key: utf8(`${name}/`), rangeEnd: utf8(`${name}0`) };
     await root.call('Auth/RoleGrantPermission', rpc.AuthRoleGrantPermissionRequest, { name: 'some', perm });
   }
-  ann = await anonymous.as('ann');
+  ann = await anonymous.loginAs('ann');
 });
 
 afterAll(async () => {

@@ -26,7 +26,7 @@ afterEach(async () => {
 });
 
 async function connect(member: Member, token?: string): Promise<Client> {
-  const client = await Client.of(member, token);
+  const client = await Client.connect(member, token);
   clients.push(client);
   return client;
 }
@@ -46,13 +46,13 @@ test('all members accept a token until users or roles change, without an entry i
     await client.put('a');
     await expect(client.put('secret')).rejects.toMatchObject({ code: 7 });
   }
-  await (await anonymous.as('root')).call('Auth/RoleAdd', rpc.AuthRoleAddRequest, { name: 'other' });
+  await (await anonymous.loginAs('root')).call('Auth/RoleAdd', rpc.AuthRoleAddRequest, { name: 'other' });
   // Each member rejects the token as soon as it has received the change.
   for (const client of memberClients)
     await expect.poll(() => client.put('a').catch((error) => error)).toMatchObject(OLD_REVISION);
   // This error makes clients of etcd 3.4 log in again, too.
   await expect(memberClients[0]?.call('Maintenance/Status', rpc.StatusRequest)).rejects.toMatchObject(INVALID_TOKEN);
-  await (await anonymous.as('ann')).put('a');
+  await (await anonymous.loginAs('ann')).put('a');
 });
 
 test('a token survives a restart but not a password change, and may name a future revision', async () => {
@@ -69,7 +69,7 @@ test('a token survives a restart but not a password change, and may name a futur
   const member = await start();
   const ann = await connect(member, token);
   await ann.put('a');
-  const root = await (await connect(member)).as('root');
+  const root = await (await connect(member)).loginAs('root');
   await root.call('Auth/UserChangePassword', rpc.AuthUserChangePasswordRequest, { name: 'ann', password: 'new' });
   await expect(ann.put('a')).rejects.toMatchObject(OLD_REVISION);
   const issuer = readAuthToken(authToken);

@@ -48,7 +48,8 @@ export function loadSigningKeys(method: string, privateKey: Buffer | null, publi
   const signingKey = privateKey === null ? null : parseKey('priv-key', () => createPrivateKey(privateKey));
   if (signingKey === null && publicKey === null) throw new Error('priv-key is missing');
   const verificationKey = parseKey('pub-key', () => createPublicKey(publicKey ?? (privateKey as Buffer)));
-  for (const key of signingKey === null ? [verificationKey] : [signingKey, verificationKey]) checkType(method, algorithm, key);
+  for (const key of signingKey === null ? [verificationKey] : [signingKey, verificationKey])
+    checkType(method, algorithm, key);
   if (signingKey !== null && !createPublicKey(signingKey).equals(verificationKey)) {
     throw new Error('pub-key and priv-key do not match');
   }

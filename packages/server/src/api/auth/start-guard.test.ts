@@ -31,11 +31,22 @@ afterEach(async () => {
   running.clear();
 });
 
-async function start(name: string, storage: 'lmdb' | 'memory', extraOptions: Partial<MemberOptions> = {}): Promise<Client> {
-  const options = { name, members: addresses, dataDirectory: join(directory, name), storage, timing: TIMING, ...extraOptions };
+async function start(
+  name: string,
+  storage: 'lmdb' | 'memory',
+  extraOptions: Partial<MemberOptions> = {},
+): Promise<Client> {
+  const options = {
+    name,
+    members: addresses,
+    dataDirectory: join(directory, name),
+    storage,
+    timing: TIMING,
+    ...extraOptions,
+  };
   const member = await startMember(options as MemberOptions);
   running.set(name, member);
-  const client = await Client.of(member);
+  const client = await Client.connect(member);
   clients.push(client);
   return client;
 }
@@ -82,7 +93,7 @@ describe('a member that was down when authentication was enabled', () => {
     const responses = await Promise.all(Array.from({ length: 50 }, () => lateClient.http('/v3/kv/range', SECRET)));
     expect(new Set(responses.map(([status]) => status))).toEqual(new Set([400]));
     expect(responses.join()).not.toContain(HIDDEN);
-    expect(await (await lateClient.as('root')).get('secret')).toEqual(['hidden']);
+    expect(await (await lateClient.loginAs('root')).get('secret')).toEqual(['hidden']);
   });
 });
 
@@ -146,7 +157,7 @@ describe.each(['lmdb', 'memory'] as const)('a member with its storage in %s that
     await running.get('m1')?.put('secret', 'hidden');
     await writeRegister('secret', 'hidden');
     await enableAuth(first);
-    await (await third.as('root')).get('secret');
+    await (await third.loginAs('root')).get('secret');
     await stop('m1', 'm2', 'm3');
     const alone = await start('m3', storage);
     const [kv, read, written] = await Promise.all([
@@ -164,7 +175,7 @@ describe.each(['lmdb', 'memory'] as const)('a member with its storage in %s that
     const [first, , third] = await startAll(storage);
     await enableAuth(first);
     await writeRegister('a', 'v');
-    await (await third.as('root')).get('secret');
+    await (await third.loginAs('root')).get('secret');
     await stop('m1', 'm2', 'm3');
     const alone = await start('m3', storage);
     const readStatus = async (user: string, key: string): Promise<number> =>

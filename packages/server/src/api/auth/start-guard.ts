@@ -97,7 +97,7 @@ export class StartGuard {
     // Entries from the replayed log are older than the stored users.
     if (!this.isCurrent && this.#cache.newerThan(machine.auth) !== null) return;
     try {
-      this.#cache.keep(machine.auth);
+      this.#cache.save(machine.auth);
     } catch (error) {
       options.logger.warn(
         { err: error },
@@ -118,21 +118,21 @@ export class StartGuard {
    * few seconds.
    */
   wait(path: string): Promise<void> | null {
-    if (this.isCurrent || this.#isOpenTo(path)) return null;
+    if (this.isCurrent || this.#canServe(path)) return null;
     if (isAlwaysOpen(path)) return STATUS_PATHS.test(path) ? this.#host.catchUp.waitAtStartup(STATUS_WAIT_MS) : null;
     return this.#wait(path);
   }
 
   async #wait(path: string): Promise<void> {
     const untilMs = Math.max(performance.now() + MAX_WAIT_MS, this.#startedMs + STARTUP_WAIT_MS);
-    while (!this.#isOpenTo(path)) {
+    while (!this.#canServe(path)) {
       if (performance.now() > untilMs || this.#host.catchUp.isAlone)
         throw new GrpcError(GrpcCode.unavailable, NO_LEADER_MESSAGE);
       await this.#host.catchUp.nextPoll();
     }
   }
 
-  #isOpenTo(path: string): boolean {
+  #canServe(path: string): boolean {
     const nowMs = performance.now();
     const needsState = path !== LINK_FAULTS_PATH && !REGISTER_PATHS.test(path);
     if (this.isCurrent || (!needsState && nowMs < this.#authOffUntilMs)) return true;

@@ -12,7 +12,7 @@ async function start(options: { dataDirectory?: string; authTokenTtl?: number })
 }
 
 async function connect(member: Member, token?: string): Promise<Client> {
-  const client = await Client.of(member, token);
+  const client = await Client.connect(member, token);
   onTestFinished(() => client.close());
   return client;
 }

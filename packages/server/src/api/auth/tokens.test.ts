@@ -15,10 +15,10 @@ test('a token expires a fixed time after its last use', () => {
   const tokens = new Tokens(TTL);
   tokens.onApplied(0, loginResult('a'));
   tokens.onApplied(0, loginResult('b'));
-  expect(tokens.callerOf(TTL_US - 1, 'a')).toEqual(ANN);
-  expect(tokens.callerOf(TTL_US, 'b')).toBeNull();
-  expect(tokens.callerOf(2 * TTL_US - 2, 'a')).toEqual(ANN);
+  expect(tokens.findCaller(TTL_US - 1, 'a')).toEqual(ANN);
+  expect(tokens.findCaller(TTL_US, 'b')).toBeNull();
+  expect(tokens.findCaller(2 * TTL_US - 2, 'a')).toEqual(ANN);
   tokens.onApplied(2 * TTL_US, loginResult('c'));
   expect(tokens.size).toBe(2);
-  expect(tokens.callerOf(4 * TTL_US, 'a')).toBeNull();
+  expect(tokens.findCaller(4 * TTL_US, 'a')).toBeNull();
 });

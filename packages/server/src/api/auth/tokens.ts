@@ -49,7 +49,7 @@ export class Tokens {
   }
 
   /** Returns null if the token is unknown or expired. */
-  callerOf(nowUs: number, token: string): Caller | null {
+  findCaller(nowUs: number, token: string): Caller | null {
     const name = toMapKey(hashToken(token));
     const login = this.#logins.get(name);
     if (login === undefined || login.untilUs <= nowUs) return null;

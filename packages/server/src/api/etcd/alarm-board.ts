@@ -52,16 +52,16 @@ export class AlarmBoard implements Alarms {
   /** When each peer last reported a lack of space. */
   readonly #noSpaceReportedMs = new Map<number, number>();
   /** Peers that have reported corruption. These reports do not expire, because such a member may have stopped. */
-  readonly #damaged = new Set<number>();
-  #noSpace: AlarmSet;
-  #corrupt: AlarmSet;
+  readonly #damagedPeers = new Set<number>();
+  #noSpaceAlarms: AlarmSet;
+  #corruptAlarms: AlarmSet;
 
   constructor(host: AlarmHost, conditions: LocalConditions) {
     this.#host = host;
     this.#localConditions = conditions;
     const stored = this.#load();
-    this.#noSpace = stored?.noSpace ?? NO_ALARMS;
-    this.#corrupt = stored?.corrupt ?? NO_ALARMS;
+    this.#noSpaceAlarms = stored?.noSpace ?? NO_ALARMS;
+    this.#corruptAlarms = stored?.corrupt ?? NO_ALARMS;
     this.corruption = this.#createCorruptionAlarms();
     this.#network = host.openChannel(CHANNELS.alarms, (from, _, frame) => this.#onFrame(from, frame));
     const timer = setInterval(() => {
@@ -76,30 +76,30 @@ export class AlarmBoard implements Alarms {
 
   /** Whether a client has stopped the cluster's writes with NOSPACE. */
   get isRaised(): boolean {
-    return this.#noSpace.ids.length > 0;
+    return this.#noSpaceAlarms.ids.length > 0;
   }
 
   list(): readonly bigint[] {
     const since = performance.now() - REPORT_TTL_MS;
     const lacksSpace = (id: number): boolean => (this.#noSpaceReportedMs.get(id) ?? Number.NEGATIVE_INFINITY) > since;
-    return this.#listAlarmIds(this.#noSpace, this.#localConditions.lacksRoom(), lacksSpace);
+    return this.#listAlarmIds(this.#noSpaceAlarms, this.#localConditions.lacksRoom(), lacksSpace);
   }
 
   raise(id: bigint): void {
-    this.#change(withAlarm(this.#noSpace, id), this.#corrupt);
+    this.#change(withAlarm(this.#noSpaceAlarms, id), this.#corruptAlarms);
   }
 
   disarm(id: bigint): boolean {
-    return this.#change(withoutAlarm(this.#noSpace, id), this.#corrupt);
+    return this.#change(withoutAlarm(this.#noSpaceAlarms, id), this.#corruptAlarms);
   }
 
   #createCorruptionAlarms(): CorruptionAlarms {
-    const stopsWrites = (): boolean => this.#corrupt.ids.length > 0;
+    const stopsWrites = (): boolean => this.#corruptAlarms.ids.length > 0;
     const { isDamaged } = this.#localConditions;
     return {
       list: () => this.#listCorrupt(),
-      raise: (id) => void this.#change(this.#noSpace, withAlarm(this.#corrupt, id)),
-      disarm: (id) => this.#change(this.#noSpace, withoutAlarm(this.#corrupt, id)),
+      raise: (id) => void this.#change(this.#noSpaceAlarms, withAlarm(this.#corruptAlarms, id)),
+      disarm: (id) => this.#change(this.#noSpaceAlarms, withoutAlarm(this.#corruptAlarms, id)),
       get stopsWrites() {
         return stopsWrites();
       },
@@ -111,7 +111,9 @@ export class AlarmBoard implements Alarms {
   }
 
   #listCorrupt(): readonly bigint[] {
-    return this.#listAlarmIds(this.#corrupt, this.#localConditions.isDamaged(), (id) => this.#damaged.has(id));
+    return this.#listAlarmIds(this.#corruptAlarms, this.#localConditions.isDamaged(), (id) =>
+      this.#damagedPeers.has(id),
+    );
   }
 
   #listAlarmIds(raised: AlarmSet, hasLocalAlarm: boolean, hasAlarm: (peer: number) => boolean): readonly bigint[] {
@@ -128,10 +130,10 @@ export class AlarmBoard implements Alarms {
 
   /** Replaces and persists the alarm sets. Returns whether they changed. */
   #adopt(noSpace: AlarmSet, corrupt: AlarmSet): boolean {
-    if (noSpace === this.#noSpace && corrupt === this.#corrupt) return false;
+    if (noSpace === this.#noSpaceAlarms && corrupt === this.#corruptAlarms) return false;
     const { logger, dataDirectory } = this.#host.options;
-    this.#noSpace = noSpace;
-    this.#corrupt = corrupt;
+    this.#noSpaceAlarms = noSpace;
+    this.#corruptAlarms = corrupt;
     if (dataDirectory === undefined) return true;
     const path = join(dataDirectory, FILE);
     try {
@@ -161,7 +163,12 @@ export class AlarmBoard implements Alarms {
   /** Sends this member's alarm report. NOSPACE is at the top level, where older releases read it. */
   #sendTo(to: number): void {
     const conditions = { lacksRoom: this.#localConditions.lacksRoom(), isDamaged: this.#localConditions.isDamaged() };
-    const report = { ...this.#noSpace, corrupt: this.#corrupt, ...conditions, listsYou: this.#damaged.has(to) };
+    const report = {
+      ...this.#noSpaceAlarms,
+      corrupt: this.#corruptAlarms,
+      ...conditions,
+      listsYou: this.#damagedPeers.has(to),
+    };
     this.#network.send(to, utf8(JSON.stringify(report)));
   }
 
@@ -170,12 +177,13 @@ export class AlarmBoard implements Alarms {
     if (report === null || this.#host.clusterMembers.byId(from) === undefined) return;
     if (report.lacksRoom) this.#noSpaceReportedMs.set(from, performance.now());
     else this.#noSpaceReportedMs.delete(from);
-    if (report.isDamaged) this.#damaged.add(from);
-    else this.#damaged.delete(from);
+    if (report.isDamaged) this.#damagedPeers.add(from);
+    else this.#damagedPeers.delete(from);
     // One Byzantine member must not be able to declare the cluster corrupt.
-    const corrupt = (protocolOf(this.#host.options.consensus).signs ? null : report.corrupt) ?? this.#corrupt;
-    this.#adopt(mergeAlarmSets(this.#noSpace, report.noSpace), mergeAlarmSets(this.#corrupt, corrupt));
-    const isBehind = report.noSpace.version < this.#noSpace.version || corrupt.version < this.#corrupt.version;
+    const corrupt = (protocolOf(this.#host.options.consensus).signs ? null : report.corrupt) ?? this.#corruptAlarms;
+    this.#adopt(mergeAlarmSets(this.#noSpaceAlarms, report.noSpace), mergeAlarmSets(this.#corruptAlarms, corrupt));
+    const isBehind =
+      report.noSpace.version < this.#noSpaceAlarms.version || corrupt.version < this.#corruptAlarms.version;
     if (isBehind || (report.listsYou && !this.#localConditions.isDamaged())) this.#sendTo(from);
   }
 }

@@ -125,7 +125,8 @@ export function startAutoCompaction(host: CompactionHost, store: Store, options:
     // period.
     if (isRepairing) return;
     const targetRevision = schedule.next(performance.now(), revision);
-    if (targetRevision !== null && role === 'leader') void compact(host, store, schedule, targetRevision, closed.signal);
+    if (targetRevision !== null && role === 'leader')
+      void compact(host, store, schedule, targetRevision, closed.signal);
   }, schedule.everyMs);
   timer.unref();
   host.onClose(async () => {

@@ -54,12 +54,12 @@ export class BackupStream implements DuplexHandler {
   async #send(backup: Backup): Promise<void> {
     try {
       let drained: Promise<void> | null = null;
-      while (!backup.isWhole) {
+      while (!backup.isComplete) {
         // Read the next chunk while the client receives the previous one.
         const blob = await backup.read();
         await drained;
         if (this.#backup === null) return;
-        this.#bytesLeft = backup.isWhole ? 0 : Math.max(1, this.#bytesLeft - blob.length);
+        this.#bytesLeft = backup.isComplete ? 0 : Math.max(1, this.#bytesLeft - blob.length);
         drained = this.#client.send(backupStartBytes(this.#bytesLeft, blob.length), blob) ? null : this.#drain();
       }
       await drained;

@@ -26,7 +26,7 @@ import type { MembershipRequest, NumberedChange } from '../../host/membership/re
 import type { MembershipOperations, Store } from '../../store/store.ts';
 import type { GrpcMethod } from '../grpc/server.ts';
 import { checkPermission, storeError } from './errors.ts';
-import { restrictToRoot, responseHeader, unary } from './method.ts';
+import { responseHeader, restrictToRoot, unary } from './method.ts';
 
 /** etcd's error message. Tools that promote a learner retry on exactly this text, and fail on any other. */
 const LEARNER_BEHIND = 'etcdserver: can only promote a learner member which is in sync with leader';

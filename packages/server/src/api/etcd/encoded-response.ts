@@ -44,7 +44,7 @@ export class EncodedResponse implements LongResponse {
   }
 
   /** Encodes a message that ends with a list. `encode` encodes one slice of the list. */
-  static ofList<Item>(
+  static fromList<Item>(
     start: Uint8Array,
     items: readonly Item[],
     encode: (items: readonly Item[]) => Uint8Array,
@@ -53,7 +53,7 @@ export class EncodedResponse implements LongResponse {
     return EncodedResponse.#encodeInSteps(listParts(start, items, encode), true, signal);
   }
 
-  static ofDeletion(
+  static fromDeletion(
     response: DeleteRangeResponse,
     header: HeaderFields,
     signal: AbortSignal,
@@ -61,7 +61,7 @@ export class EncodedResponse implements LongResponse {
     return EncodedResponse.#encodeInSteps(deletionParts(response, header), true, signal);
   }
 
-  static ofTxn(response: TxnResponse, header: HeaderFields, signal: AbortSignal): Promise<EncodedResponse> {
+  static fromTxn(response: TxnResponse, header: HeaderFields, signal: AbortSignal): Promise<EncodedResponse> {
     return EncodedResponse.#encodeInSteps(txnParts(response, header), false, signal);
   }
 

@@ -22,7 +22,7 @@ export class HistoryWarning {
   readonly #store: Pick<Store, 'status' | 'versions'>;
   readonly #options: HistoryWarningOptions;
   /** Number of thresholds that have been handled. */
-  #level = 0;
+  #thresholdsHandled = 0;
   #isScanning = false;
 
   constructor(store: Pick<Store, 'status' | 'versions'>, options: HistoryWarningOptions) {
@@ -36,9 +36,9 @@ export class HistoryWarning {
     const { sizeBytes, quotaBytes, revision } = this.#store.status();
     const levelAt = (fraction: number): number => THRESHOLDS.filter((threshold) => fraction >= threshold).length;
     const fraction = sizeBytes / quotaBytes;
-    this.#level = Math.min(this.#level, levelAt(fraction + HYSTERESIS));
-    if (levelAt(fraction) <= this.#level) return;
-    this.#level = levelAt(fraction);
+    this.#thresholdsHandled = Math.min(this.#thresholdsHandled, levelAt(fraction + HYSTERESIS));
+    if (levelAt(fraction) <= this.#thresholdsHandled) return;
+    this.#thresholdsHandled = levelAt(fraction);
     this.#isScanning = true;
     const currentBytes = await this.#measureCurrentKeys(sizeBytes / 2).finally(() => {
       this.#isScanning = false;

@@ -96,8 +96,8 @@ class KeepAliveStream implements DuplexHandler {
   readonly #store: Store;
   readonly #leases: LeaseOperations;
   readonly #client: DuplexClient;
-  readonly #closed = new AbortController();
-  #inFlight = 0;
+  readonly #closeController = new AbortController();
+  #inFlightCount = 0;
   #isHalfClosed = false;
 
   constructor(store: Store, leases: LeaseOperations, client: DuplexClient) {
@@ -108,23 +108,23 @@ class KeepAliveStream implements DuplexHandler {
 
   onMessage(message: Uint8Array): void {
     const { ID } = decode(LeaseKeepAliveRequest, message);
-    this.#inFlight++;
-    if (this.#inFlight >= MAX_KEEP_ALIVES) this.#client.receive?.(false);
+    this.#inFlightCount++;
+    if (this.#inFlightCount >= MAX_KEEP_ALIVES) this.#client.setReading?.(false);
     void this.#renew(ID);
   }
 
   /** Some clients send one request and half-close immediately, so end the stream only after all responses are sent. */
   onEnd(): void {
     this.#isHalfClosed = true;
-    if (this.#inFlight === 0) this.#client.end();
+    if (this.#inFlightCount === 0) this.#client.end();
   }
 
   onClose(): void {
-    this.#closed.abort();
+    this.#closeController.abort();
   }
 
   async #renew(ID: bigint): Promise<void> {
-    const { signal } = this.#closed;
+    const { signal } = this.#closeController;
     try {
       const TTL = BigInt(await this.#leases.keepAlive(ID, { signal }));
       const header = responseHeader(this.#store, this.#store.status().revision);
@@ -132,9 +132,9 @@ class KeepAliveStream implements DuplexHandler {
     } catch (error) {
       if (!signal.aborted) this.#client.fail(storeError(error, signal));
     } finally {
-      this.#inFlight--;
-      if (this.#inFlight === MAX_KEEP_ALIVES - 1) this.#client.receive?.(true);
-      if (this.#isHalfClosed && this.#inFlight === 0) this.#client.end();
+      this.#inFlightCount--;
+      if (this.#inFlightCount === MAX_KEEP_ALIVES - 1) this.#client.setReading?.(true);
+      if (this.#isHalfClosed && this.#inFlightCount === 0) this.#client.end();
     }
   }
 }

@@ -58,5 +58,5 @@ it('a delayed resignation does not depose a later campaign with the same lease',
   await queue.leave(first, NEVER_ABORTED);
   const second = await acquire(A);
   await queue.leave(first, NEVER_ABORTED);
-  expect((await queue.first(NAME, NEVER_ABORTED)).kv?.createRevision).toBe(second?.createRevision);
+  expect((await queue.readFirst(NAME, NEVER_ABORTED)).kv?.createRevision).toBe(second?.createRevision);
 });

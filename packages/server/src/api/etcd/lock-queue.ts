@@ -79,7 +79,7 @@ export class LockQueue {
   }
 
   /** Returns the first waiter's key, or null if the queue is empty, and the revision at which this was read. */
-  async first(
+  async readFirst(
     name: Uint8Array,
     signal: AbortSignal,
   ): Promise<{ readonly kv: KeyValue | null; readonly revision: number }> {
@@ -132,7 +132,12 @@ export class LockQueue {
       maxCreateRevision: createRevision - 1,
     } as const;
     for (;;) {
-      const { kvs, header } = await executeRequest(this.#store, { ...queueRange(name), ...predecessorQuery }, 'range', signal);
+      const { kvs, header } = await executeRequest(
+        this.#store,
+        { ...queueRange(name), ...predecessorQuery },
+        'range',
+        signal,
+      );
       const [last] = kvs;
       if (last === undefined) return;
       const keys = { from: last.key, to: upperBound(last.key, undefined) };

@@ -22,7 +22,7 @@ import { executeRequest } from './execute-request.ts';
 import { clamp } from './from-wire.ts';
 import { LockQueue, type Waiter } from './lock-queue.ts';
 import { decode, responseHeader, unary } from './method.ts';
-import { keyValue } from './to-wire.ts';
+import { keyValueToWire } from './to-wire.ts';
 
 const EMPTY = new Uint8Array(0);
 
@@ -50,9 +50,9 @@ export function lockMethods(store: Store, leases: LeaseOperations): [string, Grp
       return { header: header() };
     }),
     unary('/v3electionpb.Election/Leader', LeaderRequest, LeaderResponse, async ({ name }, signal) => {
-      const { kv } = await queue.first(name, signal);
+      const { kv } = await queue.readFirst(name, signal);
       if (kv === null) throw lockError('election: no leader');
-      return { header: header(), kv: keyValue(kv) };
+      return { header: header(), kv: keyValueToWire(kv) };
     }),
     ['/v3electionpb.Election/Observe', serverStream((...call) => observe(queue, header, ...call))],
     unary('/v3electionpb.Election/Resign', ResignRequest, ResignResponse, async ({ leader }, signal) => {
@@ -72,10 +72,10 @@ async function observe(
   const { name } = decode(LeaderRequest, request);
   const { signal } = responses;
   for (let sentRevision = 0; !signal.aborted; ) {
-    const { kv, revision } = await queue.first(name, signal);
+    const { kv, revision } = await queue.readFirst(name, signal);
     if (kv !== null && kv.modRevision !== sentRevision) {
       sentRevision = kv.modRevision;
-      await responses.send(LeaderResponse.encode({ header: header(), kv: keyValue(kv) }).finish());
+      await responses.send(LeaderResponse.encode({ header: header(), kv: keyValueToWire(kv) }).finish());
     }
     await queue.waitForChange(name, revision, signal);
   }

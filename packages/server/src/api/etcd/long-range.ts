@@ -28,10 +28,10 @@ export class LongRangeResponse implements LongResponse {
   #range: LongRange | null;
   readonly #signal: AbortSignal;
   readonly #maxBufferedBytes: number;
-  readonly #buffered: Uint8Array[] = [];
+  readonly #bufferedPieces: Uint8Array[] = [];
   /** The pairs of the second pass, or null if everything is buffered. */
   #secondPass: PairStream | null = null;
-  #end: Uint8Array | null = null;
+  #endBytes: Uint8Array | null = null;
   #measuredMs = 0;
   #isClosed = false;
   length = 0;
@@ -44,7 +44,7 @@ export class LongRangeResponse implements LongResponse {
   }
 
   /** Runs the first pass, and resolves once the response length is known. Closes the range on failure. */
-  static async of(
+  static async create(
     range: LongRange,
     header: HeaderFields,
     signal: AbortSignal,
@@ -56,8 +56,8 @@ export class LongRangeResponse implements LongResponse {
       response.#buffer(headerBytes(header));
       const { problem, ...outcome } = await (range.isSorted ? runExclusively(measure) : measure());
       if (problem !== null || response.length > MAX_LENGTH) throw etcdError(problem ?? 'requestTooLarge');
-      response.#end = rangeEndBytes(outcome);
-      response.length += response.#end.length;
+      response.#endBytes = rangeEndBytes(outcome);
+      response.length += response.#endBytes.length;
       response.#measuredMs = performance.now();
       if (response.#secondPass === null) response.#closeRange();
       return response;
@@ -78,25 +78,25 @@ export class LongRangeResponse implements LongResponse {
 
   #buffer(bytes: Uint8Array): void {
     if (bytes.length === 0) return;
-    this.#buffered.push(bytes);
+    this.#bufferedPieces.push(bytes);
     this.length += bytes.length;
     bufferedBytes += bytes.length;
   }
 
   get heldBytes(): number {
-    return totalLength(this.#buffered);
+    return totalLength(this.#bufferedPieces);
   }
 
   async next(): Promise<Uint8Array | null> {
-    const piece = this.#buffered.shift();
+    const piece = this.#bufferedPieces.shift();
     if (piece !== undefined) {
       bufferedBytes -= piece.length;
       return piece;
     }
     const pairs = await this.#readSecondPass();
     if (pairs.length > 0) return pairsBytes(KVS_FIELD, pairs);
-    const end = this.#end;
-    this.#end = null;
+    const end = this.#endBytes;
+    this.#endBytes = null;
     return end;
   }
 
@@ -116,8 +116,8 @@ export class LongRangeResponse implements LongResponse {
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    bufferedBytes -= totalLength(this.#buffered);
-    this.#buffered.length = 0;
+    bufferedBytes -= totalLength(this.#bufferedPieces);
+    this.#bufferedPieces.length = 0;
     this.#closeRange();
   }
 

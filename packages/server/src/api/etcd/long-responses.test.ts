@@ -91,7 +91,7 @@ describe('a long range', () => {
     ['it is sorted', 0, { sortTarget: 'value', sortOrder: 'descend' }],
   ] as const)('has the same bytes as a short one would, if %s', async (_, maxBufferedBytes, overrides) => {
     const request = { ...READ, ...overrides };
-    const response = await LongRangeResponse.of(openLongRange(request), HEADER, NEVER_ABORTED, maxBufferedBytes);
+    const response = await LongRangeResponse.create(openLongRange(request), HEADER, NEVER_ABORTED, maxBufferedBytes);
     await store.propose({ type: 'deleteRange', ...ALL });
     const bytes = await readAll(response);
     expect(bytes).toHaveLength(response.length);
@@ -111,7 +111,7 @@ describe('a long range', () => {
 
   test('is closed when the client disconnects, whether it was being read or sent', async () => {
     const controller = new AbortController();
-    const response = LongRangeResponse.of(openLongRange(READ), HEADER, controller.signal);
+    const response = LongRangeResponse.create(openLongRange(READ), HEADER, controller.signal);
     controller.abort();
     await expect(response).rejects.toThrow();
     expect(openViews).toBe(0);

@@ -50,7 +50,7 @@ function encodeListResponse<Response>(
   const empty = responses.decode(new Uint8Array(0));
   const start = responses.encode({ ...response, [listField]: [] }).finish();
   const encode = (slice: readonly unknown[]) => responses.encode({ ...empty, [listField]: slice }).finish();
-  return EncodedResponse.ofList(start, items, encode, signal);
+  return EncodedResponse.fromList(start, items, encode, signal);
 }
 
 /** Restricts a method to root. Other users get the same error whether or not their request is valid. */

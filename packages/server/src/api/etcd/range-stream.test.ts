@@ -150,5 +150,9 @@ test('releases the store’s view when the client disconnects or stops reading',
 test('metrics label each stream with its type from the proto files', async () => {
   const metrics = await (await fetch(`http://127.0.0.1:${listener.port}/metrics`)).text();
   const findGrpcType = (method: string) => new RegExp(`grpc_type="(\\w+)".*grpc_method="${method}"`).exec(metrics)?.[1];
-  expect(['RangeStream', 'Snapshot', 'Watch'].map(findGrpcType)).toEqual(['server_stream', 'server_stream', 'bidi_stream']);
+  expect(['RangeStream', 'Snapshot', 'Watch'].map(findGrpcType)).toEqual([
+    'server_stream',
+    'server_stream',
+    'bidi_stream',
+  ]);
 });

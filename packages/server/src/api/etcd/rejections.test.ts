@@ -100,10 +100,10 @@ test.skipIf(!(await hasEtcd()))('etcd itself gives the recorded responses', asyn
 
 test('with authentication on, status and alarms need a login, but health probes do not', async () => {
   const member = await startMember({ name: 'm1', members: [{ name: 'm1', id: 1, clientPort: 0 }] });
-  const anonymous = await Client.of(member);
+  const anonymous = await Client.connect(member);
   try {
     await enableAuth(anonymous);
-    const ann = await anonymous.as('ann');
+    const ann = await anonymous.loginAs('ann');
     for (const [path, requests] of [
       ['Maintenance/Status', StatusRequest],
       ['Maintenance/Alarm', AlarmRequest],

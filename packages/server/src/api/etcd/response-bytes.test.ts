@@ -12,7 +12,7 @@ import {
   rangeResponseBytes,
   watchStartBytes,
 } from './response-bytes.ts';
-import { keyValue as pairToWire, putToWire, rangeToWire } from './to-wire.ts';
+import { keyValueToWire as pairToWire, putToWire, rangeToWire } from './to-wire.ts';
 
 const number = fc.oneof(fc.constant(0), fc.nat(300), fc.maxSafeNat());
 const id = fc.oneof(fc.constant(0n), fc.bigInt(0n, 2n ** 64n - 1n));

@@ -25,7 +25,7 @@ import {
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 import { FOR_USERS, isReadOnly, isSerializable, type KvRequest, type KvResponse } from '@polder/core/kv';
 import { unwrapResponse } from '../../store/kv-errors.ts';
-import type { LeaseOperations, MembershipOperations, Store, StartedRead } from '../../store/store.ts';
+import type { LeaseOperations, MembershipOperations, StartedRead, Store } from '../../store/store.ts';
 import type { LongResponse } from '../grpc/long-response.ts';
 import type { GrpcMethod, UnaryHandler } from '../grpc/server.ts';
 import { alarmMethod, listStatusErrors } from './alarms.ts';
@@ -37,7 +37,7 @@ import { leaseMethods } from './leases.ts';
 import { lockMethods } from './locks.ts';
 import { LongRangeResponse } from './long-range.ts';
 import { maintenanceMethods } from './maintenance.ts';
-import { decode, findMemberId, restrictToRoot, headerFields, responseHeader, unary } from './method.ts';
+import { decode, findMemberId, headerFields, responseHeader, restrictToRoot, unary } from './method.ts';
 import { rangeStreamMethod } from './range-stream.ts';
 import { putResponseBytes, rangeResponseBytes } from './response-bytes.ts';
 import { deleteRangeToWire, txnToWire } from './to-wire.ts';
@@ -71,12 +71,12 @@ export function etcdMethods(
     ),
     kvMethod(store, 'DeleteRange', DeleteRangeRequest, deleteRangeFromWire, 'deleteRange', (response, signal) =>
       hasManyPairs(response)
-        ? EncodedResponse.ofDeletion(response, headerFields(store, response.header.revision), signal)
+        ? EncodedResponse.fromDeletion(response, headerFields(store, response.header.revision), signal)
         : DeleteRangeResponse.encode(deleteRangeToWire(response, header(response.header.revision))).finish(),
     ),
     kvMethod(store, 'Txn', TxnRequest, txnFromWire, 'txn', (response, signal) =>
       hasManyPairs(response)
-        ? EncodedResponse.ofTxn(response, headerFields(store, response.header.revision), signal)
+        ? EncodedResponse.fromTxn(response, headerFields(store, response.header.revision), signal)
         : TxnResponse.encode(txnToWire(response, header(response.header.revision))).finish(),
     ),
     kvMethod(store, 'Compact', CompactionRequest, compactFromWire, 'compact', (response) =>
@@ -109,7 +109,7 @@ function kvMethod<Wire, Type extends KvResponse['type']>(
 ): [string, GrpcMethod] {
   const respond = ({ result }: StartedRead, signal: AbortSignal): ResponseBytes =>
     result.type === 'long'
-      ? LongRangeResponse.of(result, headerFields(store, result.revision), signal)
+      ? LongRangeResponse.create(result, headerFields(store, result.revision), signal)
       : encode(unwrapResponse(result, type), signal);
   const handle: UnaryHandler = (message, signal) => {
     const fail = (error: unknown): never => {

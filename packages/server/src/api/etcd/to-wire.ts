@@ -19,15 +19,15 @@ import type {
 } from '@polder/core/kv';
 
 export function rangeToWire(response: RangeResponse, header: ResponseHeader): WireRange {
-  return { header, kvs: response.kvs.map(keyValue), more: response.more, count: BigInt(response.count) };
+  return { header, kvs: response.kvs.map(keyValueToWire), more: response.more, count: BigInt(response.count) };
 }
 
 export function putToWire(response: PutResponse, header: ResponseHeader): WirePut {
-  return { header, prevKv: response.prevKv === null ? undefined : keyValue(response.prevKv) };
+  return { header, prevKv: response.prevKv === null ? undefined : keyValueToWire(response.prevKv) };
 }
 
 export function deleteRangeToWire(response: DeleteRangeResponse, header: ResponseHeader): WireDeleteRange {
-  return { header, deleted: BigInt(response.deleted), prevKvs: response.prevKvs.map(keyValue) };
+  return { header, deleted: BigInt(response.deleted), prevKvs: response.prevKvs.map(keyValueToWire) };
 }
 
 export function txnToWire(response: TxnResponse, header: ResponseHeader): WireTxn {
@@ -49,7 +49,7 @@ function operationToWire(response: ResponseOp): WireOp {
   }
 }
 
-export function keyValue(kv: KeyValue): WireKeyValue {
+export function keyValueToWire(kv: KeyValue): WireKeyValue {
   return {
     key: kv.key,
     createRevision: BigInt(kv.createRevision),

@@ -42,13 +42,13 @@ interface StreamWatch {
   readonly id: bigint;
   readonly watch: Watch;
   /** A read of the watched range, which is used to check the client's permission. */
-  readonly asked: OwnRequest;
+  readonly authorizationRequest: OwnRequest;
   /** The start revision that the client requested, or 0 for the next one. */
   readonly startRevision: number;
-  readonly inFragments: boolean;
+  readonly wantsFragments: boolean;
   readonly wantsProgress: boolean;
   /** Whether the start revision is negative, which is treated as compacted. */
-  readonly startsTooEarly: boolean;
+  readonly hasNegativeStart: boolean;
   /** Whether nothing was sent since the last progress report. */
   isQuiet: boolean;
 }
@@ -63,7 +63,7 @@ export class WatchStream {
   /** A second queue, with lower priority, for watches that are catching up on old events. */
   readonly #catchingUp = new UniqueQueue<StreamWatch>();
   #nextId = 0n;
-  #isSlow = false;
+  #isClientSlow = false;
   /** Whether the client has requested a progress notification. It is sent once no watch has unsent events. */
   #isProgressPending = false;
 
@@ -101,7 +101,7 @@ export class WatchStream {
   }
 
   onDrain(): void {
-    this.#isSlow = false;
+    this.#isClientSlow = false;
     this.#scheduleSends();
   }
 
@@ -110,7 +110,7 @@ export class WatchStream {
     for (const entry of entries.splice(0, BATCH_SIZE)) {
       const isIdle = entry.wantsProgress && entry.isQuiet && entry.watch.waits && this.#watches.get(entry.id) === entry;
       const { told } = entry.watch;
-      if (isIdle && !this.#isSlow && !startsInFuture(entry, told)) this.#respond({ watchId: entry.id }, told);
+      if (isIdle && !this.#isClientSlow && !startsInFuture(entry, told)) this.#respond({ watchId: entry.id }, told);
       entry.isQuiet = true;
     }
     if (entries.length > 0) this.#store.watches.scheduleRead(() => this.sendProgress(entries), true);
@@ -145,8 +145,8 @@ export class WatchStream {
       throw new PolderError('DuplicateWatch', 'mvcc: duplicate watch ID provided on the WatchStream');
     }
     const from = key.length === 0 ? FIRST_KEY : key;
-    const asked: OwnRequest = { type: 'range', key: from, rangeEnd };
-    const refusal = this.#store.refusal(asked);
+    const authorizationRequest: OwnRequest = { type: 'range', key: from, rangeEnd };
+    const refusal = this.#store.refusal(authorizationRequest);
     if (refusal !== null) throw new PolderError('Refused', formatCancelReason(refusal));
     const to = upperBound(from, rangeEnd);
     if (to !== null && compareBytes(from, to) >= 0) throw new PolderError('EmptyRange', 'mvcc: watcher range is empty');
@@ -159,11 +159,11 @@ export class WatchStream {
     const entry: StreamWatch = {
       id: watchId === 0n ? this.#allocateId() : watchId,
       watch: this.#store.watches.open(options, () => this.#onReadable(entry)),
-      asked,
+      authorizationRequest,
       startRevision: clamp(request.startRevision),
-      inFragments: request.fragment,
+      wantsFragments: request.fragment,
       wantsProgress: request.progressNotify,
-      startsTooEarly: request.startRevision < 0n,
+      hasNegativeStart: request.startRevision < 0n,
       isQuiet: true,
     };
     return entry;
@@ -197,10 +197,16 @@ export class WatchStream {
   }
 
   #scheduleSends(): void {
-    if (this.#isSlow) return;
+    if (this.#isClientSlow) return;
     if (this.#readable.size > 0) this.#store.watches.scheduleRead(this.#sendNext);
-    if (this.#catchingUp.size > 0) this.#store.watches.scheduleRead(this.#sendNextBehind, true);
-    if (!this.#isProgressPending || this.#readable.size > 0 || this.#catchingUp.size > 0 || this.#store.status().isRepairing) return;
+    if (this.#catchingUp.size > 0) this.#store.watches.scheduleRead(this.#sendNextCatchingUp, true);
+    if (
+      !this.#isProgressPending ||
+      this.#readable.size > 0 ||
+      this.#catchingUp.size > 0 ||
+      this.#store.status().isRepairing
+    )
+      return;
     this.#isProgressPending = false;
     const { revision } = this.#store.status();
     // The client applies this response to all of its watches. As in etcd, skip it if any watch starts at a future
@@ -210,15 +216,15 @@ export class WatchStream {
   }
 
   readonly #sendNext = (): void => this.#sendFirst(this.#readable);
-  readonly #sendNextBehind = (): void => this.#sendFirst(this.#catchingUp);
+  readonly #sendNextCatchingUp = (): void => this.#sendFirst(this.#catchingUp);
 
   #sendFirst(queue: UniqueQueue<StreamWatch>): void {
     try {
       // If a progress request is pending, read many watches at once. Otherwise, under constant writes, they would never
       // all be up to date together.
       let remaining = this.#isProgressPending && queue === this.#readable ? BATCH_SIZE : 1;
-      for (; remaining > 0 && !this.#isSlow; remaining--) {
-        const entry = queue.take();
+      for (; remaining > 0 && !this.#isClientSlow; remaining--) {
+        const entry = queue.dequeue();
         if (entry === undefined) break;
         this.#readAndSend(entry);
       }
@@ -231,14 +237,14 @@ export class WatchStream {
   #readAndSend(entry: StreamWatch): void {
     if (this.#store.watches.isStopped) return this.#client.fail(serverStoppedError());
     // Recheck the permission before each batch, because it may have been revoked.
-    const refusal = this.#store.refusal(entry.asked);
+    const refusal = this.#store.refusal(entry.authorizationRequest);
     if (refusal !== null) {
       const { told } = entry.watch;
       entry.watch.close();
       this.#remove(entry);
       return this.#respond({ watchId: entry.id, canceled: true, cancelReason: formatCancelReason(refusal) }, told);
     }
-    if (entry.startsTooEarly) {
+    if (entry.hasNegativeStart) {
       entry.watch.close();
       return this.#cancelCompacted(entry, this.#store.status().compactRevision);
     }
@@ -257,7 +263,7 @@ export class WatchStream {
   #sendEvents(entry: StreamWatch, { events, through }: Extract<WatchNews, { type: 'events' }>): void {
     entry.isQuiet = false;
     this.#onEvents(events.length);
-    const parts = entry.inFragments ? splitIntoFragments(events) : [events];
+    const parts = entry.wantsFragments ? splitIntoFragments(events) : [events];
     parts.forEach((part, at) => {
       const header = headerFields(this.#store, through);
       this.#send(watchStartBytes(header, entry.id, at < parts.length - 1), encodeCached(part));
@@ -270,7 +276,7 @@ export class WatchStream {
   }
 
   #send(message: Uint8Array, rest?: Uint8Array): void {
-    if (!this.#client.send(message, rest)) this.#isSlow = true;
+    if (!this.#client.send(message, rest)) this.#isClientSlow = true;
   }
 }
 

@@ -25,8 +25,8 @@ export class Backlog {
   readonly #maxBytes: number;
   readonly #waiting = new Set<BacklogEntry>();
   /** Recent response sizes by path. */
-  readonly #sizes = new Map<string, number>();
-  #bytes = 0;
+  readonly #recentResponseBytes = new Map<string, number>();
+  #unreadBytes = 0;
   #isStarting = false;
 
   constructor(maxBytes = MAX_UNREAD_BYTES) {
@@ -44,7 +44,7 @@ export class Backlog {
   /** Starts the call as soon as there is capacity for its response. */
   enter(entry: BacklogEntry): void {
     // Fast path. It bypasses the set, which would delay garbage collection of entries (see base/pending-map.ts).
-    if (this.#waiting.size === 0 && this.#bytes < this.#maxBytes) return this.#start(entry);
+    if (this.#waiting.size === 0 && this.#unreadBytes < this.#maxBytes) return this.#start(entry);
     this.#waiting.add(entry);
     this.#startWaiting();
   }
@@ -53,7 +53,7 @@ export class Backlog {
   onResponse(entry: BacklogEntry, bytes: number): void {
     this.#setBytes(entry, bytes);
     // Decay the old value, so that one large response among many small ones is remembered for a while.
-    this.#sizes.set(entry.path, Math.max(bytes, (this.#sizes.get(entry.path) ?? 0) / 2));
+    this.#recentResponseBytes.set(entry.path, Math.max(bytes, (this.#recentResponseBytes.get(entry.path) ?? 0) / 2));
     this.#startWaiting();
   }
 
@@ -69,7 +69,7 @@ export class Backlog {
     if (this.#isStarting) return;
     this.#isStarting = true;
     for (const entry of this.#waiting) {
-      if (this.#bytes >= this.#maxBytes) break;
+      if (this.#unreadBytes >= this.#maxBytes) break;
       this.#waiting.delete(entry);
       this.#start(entry);
     }
@@ -78,12 +78,12 @@ export class Backlog {
 
   #start(entry: BacklogEntry): void {
     const estimate = entry.path.startsWith(KV_PATH_PREFIX) ? INITIAL_ESTIMATE_BYTES : 0;
-    this.#setBytes(entry, this.#sizes.get(entry.path) ?? estimate);
+    this.#setBytes(entry, this.#recentResponseBytes.get(entry.path) ?? estimate);
     entry.begin();
   }
 
   #setBytes(entry: BacklogEntry, bytes: number): void {
-    this.#bytes += bytes - entry.bytes;
+    this.#unreadBytes += bytes - entry.bytes;
     entry.bytes = bytes;
   }
 }

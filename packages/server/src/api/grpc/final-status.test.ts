@@ -60,7 +60,12 @@ afterEach(async () => {
 });
 
 function send(path: string, message: Uint8Array, extraHeaders: Record<string, string> = {}) {
-  const stream = session.request({ ':method': 'POST', ':path': path, 'content-type': 'application/grpc', ...extraHeaders });
+  const stream = session.request({
+    ':method': 'POST',
+    ':path': path,
+    'content-type': 'application/grpc',
+    ...extraHeaders,
+  });
   return stream.on('error', () => undefined).end(frameMessage(message));
 }
 
@@ -92,13 +97,13 @@ function throwCorruptStore(): never {
 
 describe('a write that may still take effect', () => {
   test.each(WRITES)('%s ends with "request timed out" after its deadline', async (path, message) => {
-    store.stuck = true;
+    store.isStuck = true;
     const status = await callForStatus(path, message, { 'grpc-timeout': '1m' });
     expect(status).toEqual([GrpcCode.unavailable, 'etcdserver: request timed out']);
   });
 
   test('a timed-out write gets UNAVAILABLE in the gateway, while a read gets DEADLINE_EXCEEDED', async () => {
-    store.stuck = true;
+    store.isStuck = true;
     const deadline = { 'grpc-timeout': '1m' };
     expect(await post('kv/put', { key: 'aw==' }, deadline)).toMatchObject({ code: GrpcCode.unavailable });
     expect(await post('kv/range', { key: 'aw==' }, deadline)).toMatchObject({ code: GrpcCode.deadlineExceeded });

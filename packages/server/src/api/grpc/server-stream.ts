@@ -24,7 +24,7 @@ class ServerStreamCall implements DuplexHandler, ResponseStream {
   readonly #client: DuplexClient;
   readonly #handle: ServerStreamHandler;
   readonly #stallMs: number | undefined;
-  readonly #closed = new AbortController();
+  readonly #closeController = new AbortController();
   #hasRequest = false;
   #resume: () => void = () => undefined;
 
@@ -35,7 +35,7 @@ class ServerStreamCall implements DuplexHandler, ResponseStream {
   }
 
   get signal(): AbortSignal {
-    return this.#closed.signal;
+    return this.#closeController.signal;
   }
 
   async send(message: Uint8Array, rest?: Uint8Array): Promise<void> {
@@ -66,7 +66,7 @@ class ServerStreamCall implements DuplexHandler, ResponseStream {
   }
 
   onClose(): void {
-    this.#closed.abort();
+    this.#closeController.abort();
     this.#resume();
   }
 }

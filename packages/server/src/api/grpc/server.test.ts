@@ -6,13 +6,13 @@ import { expect, test } from 'vitest';
 import { ServerConnection } from './http2/connection.ts';
 import { Flag, FrameType } from './http2/frames.ts';
 import { encodeHeaders } from './http2/hpack.ts';
-import { data, headers, EMPTY, PREFACE, RawClient, settings } from './http2/raw-client.test-support.ts';
+import { data, EMPTY, headers, PREFACE, RawClient, settings } from './http2/raw-client.test-support.ts';
 import { TIME_SLICE_MS } from './http2/time-slice.ts';
 import { type GrpcMeter, type GrpcMethods, serveGrpcCall } from './server.ts';
 
 const DEADLINE_MS = 200;
 const METER: GrpcMeter = {
-  of: () => ({ started: 0, onReceived: () => undefined, onSent: () => undefined, onEnded: () => undefined }),
+  forMethod: () => ({ started: 0, onReceived: () => undefined, onSent: () => undefined, onEnded: () => undefined }),
 };
 
 test('the simultaneous expiry of many calls of one client does not starve another client', async () => {
@@ -72,6 +72,12 @@ test('the simultaneous expiry of many calls of one client does not starve anothe
 });
 
 function call(stream: number, path: string, extraHeaders: Record<string, string> = {}): Uint8Array {
-  const fields = { ':method': 'POST', ':scheme': 'http', ':path': path, 'content-type': 'application/grpc', ...extraHeaders };
+  const fields = {
+    ':method': 'POST',
+    ':scheme': 'http',
+    ':path': path,
+    'content-type': 'application/grpc',
+    ...extraHeaders,
+  };
   return headers(stream, Flag.endHeaders, encodeHeaders(fields));
 }

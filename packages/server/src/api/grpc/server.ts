@@ -39,7 +39,7 @@ export interface DuplexClient {
    * Resumes (true) or pauses (false) reading. Messages that have already arrived are still delivered. Transports that
    * pace requests themselves omit this method.
    */
-  receive?(shouldRead: boolean): void;
+  setReading?(shouldRead: boolean): void;
   /**
    * Ends the stream with the error's status. An error that `finalStatus` does not recognize is reported as a server
    * bug.
@@ -70,7 +70,7 @@ export type GrpcMethods = ReadonlyMap<string, GrpcMethod>;
 
 /** Records metrics of calls, with one meter per method path. */
 export interface GrpcMeter {
-  of(path: string): CallMeter;
+  forMethod(path: string): CallMeter;
 }
 
 export interface CallMeter {
@@ -96,7 +96,7 @@ export function serveGrpcCall(
   const { headers } = stream;
   if (headers[':method'] !== 'POST') return stream.end(encodeHeaders({ ':status': 405 }));
   const path = String(headers[':path']);
-  const call = new Call(stream, meter.of(path), onBug, maxMessageBytes);
+  const call = new Call(stream, meter.forMethod(path), onBug, maxMessageBytes);
   const method = methods.get(path);
   if (method === undefined) {
     call.fail(new GrpcError(GrpcCode.unimplemented, `unknown method ${path}`));
@@ -195,7 +195,7 @@ class Call implements StreamReader {
   }
 
   /** Ends the call because its deadline has passed. */
-  endLate(): void {
+  expire(): void {
     if (this.#isSettled) return;
     this.fail(DEADLINE_EXCEEDED);
     this.#abort.abort(DEADLINE_EXCEEDED);
@@ -240,7 +240,8 @@ class Call implements StreamReader {
     let handler: DuplexHandler;
     // The server reads only while the client keeps up with its responses, and the handler has not paused the stream.
     const readConditions = { client: true, handler: true };
-    const updateReading = (): void => (readConditions.client && readConditions.handler ? stream.resume() : stream.pause());
+    const updateReading = (): void =>
+      readConditions.client && readConditions.handler ? stream.resume() : stream.pause();
     const send = (message: Uint8Array, rest?: Uint8Array): boolean => {
       if (this.#isSettled) return false;
       this.#meter.onSent(message.length + (rest?.length ?? 0));
@@ -258,11 +259,11 @@ class Call implements StreamReader {
       stream.end(OK_TRAILERS);
     };
     try {
-      const receive = (shouldRead: boolean): void => {
+      const setReading = (shouldRead: boolean): void => {
         readConditions.handler = shouldRead;
         updateReading();
       };
-      handler = open({ metadata: stream.headers, send, receive, fail: (error) => this.fail(error), end });
+      handler = open({ metadata: stream.headers, send, setReading, fail: (error) => this.fail(error), end });
     } catch (error) {
       this.fail(error);
       return;
@@ -368,7 +369,7 @@ const expiredCalls = new Set<Call>();
 function endExpiredCalls(): void {
   forEachTimeSliced(expiredCalls.values(), (call) => {
     expiredCalls.delete(call);
-    call.endLate();
+    call.expire();
   });
 }
 

@@ -78,7 +78,9 @@ describe("npm's etcd3", () => {
     expect(received).toEqual(['put job/1 ', 'put job/1 waiting', 'delete job/1 running']);
     await watcher.cancel();
     const historicalWatcher = await client.watch().key('job/1').startRevision('4').create();
-    const first = await new Promise<string>((resolve) => historicalWatcher.on('put', ({ value }) => resolve(value.toString())));
+    const first = await new Promise<string>((resolve) =>
+      historicalWatcher.on('put', ({ value }) => resolve(value.toString())),
+    );
     expect(first).toBe('running');
   });
 

@@ -20,7 +20,7 @@ const LOGIN = '/etcdserverpb.Auth/Authenticate';
 
 export class Clients {
   /** The anonymous client, which is used for all requests while authentication is off. */
-  readonly nobody: Client;
+  readonly anonymous: Client;
   readonly #access: Access | null;
   readonly #createClient: (services: Services) => Client;
   readonly #cache = new Map<string, { readonly caller: Caller; readonly client: Client }>();
@@ -28,16 +28,20 @@ export class Clients {
   /** If `access` is null, clients are not authenticated. */
   constructor(access: Access | null, services: Services, createMethods: (services: Services) => GrpcMethods) {
     this.#access = access;
-    this.#createClient = (clientServices) => ({ ...clientServices, methods: createMethods(clientServices), refusal: null });
-    this.nobody = this.#createClient(access?.servicesFor(NOBODY) ?? services);
+    this.#createClient = (clientServices) => ({
+      ...clientServices,
+      methods: createMethods(clientServices),
+      refusal: null,
+    });
+    this.anonymous = this.#createClient(access?.servicesFor(NOBODY) ?? services);
   }
 
   /**
    * Authenticates the requester and passes its client to `serve`. This is synchronous in the usual case of a known
    * user.
    */
-  of(requester: Requester, serve: (client: Client) => void): void {
-    if (this.#access === null) return serve(this.nobody);
+  authenticate(requester: Requester, serve: (client: Client) => void): void {
+    if (this.#access === null) return serve(this.anonymous);
     // A client that is logging in has no identity yet, so logins are queued by address.
     if (requester.path === LOGIN) return serve(this.#loginClient(this.#access, requester));
     const caller = identify(this.#access, requester);
@@ -49,8 +53,8 @@ export class Clients {
   }
 
   #loginClient(access: Access, { address }: Requester): Client {
-    const login = authMethods(this.nobody.store, access.from(address));
-    return { ...this.nobody, methods: new Map([...this.nobody.methods, ...login]) };
+    const login = authMethods(this.anonymous.store, access.loginServiceFor(address));
+    return { ...this.anonymous, methods: new Map([...this.anonymous.methods, ...login]) };
   }
 
   /**
@@ -60,7 +64,7 @@ export class Clients {
   #rejectedClient(error: unknown): Client {
     const mappedError = isCorruptStore(error) ? STORE_DAMAGED : error;
     const refusal = mappedError instanceof GrpcError ? mappedError : new GrpcError(GrpcCode.internal, 'internal error');
-    return { ...this.nobody, methods: this.rejectingMethods(refusal), refusal };
+    return { ...this.anonymous, methods: this.rejectingMethods(refusal), refusal };
   }
 
   /** Returns methods that reject all calls except those in `allowed`. */
@@ -68,7 +72,7 @@ export class Clients {
     const reject = (): never => {
       throw refusal;
     };
-    const methods = [...this.nobody.methods].map(([path, method]): [string, GrpcMethod] => {
+    const methods = [...this.anonymous.methods].map(([path, method]): [string, GrpcMethod] => {
       if (allowed.includes(path)) return [path, method];
       const { type } = method;
       return [path, type === 'unary' ? { type, handle: reject } : { type, open: reject }];
@@ -77,7 +81,7 @@ export class Clients {
   }
 
   #getClient(caller: Caller): Client {
-    if (caller === NOBODY || this.#access === null) return this.nobody;
+    if (caller === NOBODY || this.#access === null) return this.anonymous;
     const cached = this.#cache.get(caller.user);
     if (cached?.caller.since === caller.since) return cached.client;
     const client = this.#createClient(this.#access.servicesFor(caller));
@@ -90,7 +94,7 @@ export class Clients {
 /** Identifies the caller. It never throws synchronously, because it runs in a socket's event handler. */
 function identify(access: Access, requester: Requester): Caller | Promise<Caller> {
   try {
-    return access.callerOf(requester);
+    return access.identifyCaller(requester);
   } catch (error) {
     return Promise.reject(error);
   }

@@ -27,19 +27,19 @@ const REARM_FREE_FRACTION = 0.1;
 /** Counts client connections, and rejects the requests of those beyond the limit. */
 export class ConnectionLimit {
   readonly sockets = new Set<Socket>();
-  readonly #max: number;
-  readonly #spareMax: number;
+  readonly #maxConnections: number;
+  readonly #maxSpareConnections: number;
   readonly #onFull: (message: string) => void;
   /** Open connections beyond the limit, keyed by address, oldest first. */
-  readonly #spare = new Map<string, Socket>();
+  readonly #spareConnections = new Map<string, Socket>();
   #isFull = false;
   #rejectedCount = 0;
 
   constructor(onFull: (message: string) => void, max = defaultMax()) {
     this.#onFull = onFull;
-    this.#max = max;
+    this.#maxConnections = max;
     const { share, ...bounds } = SPARE_CONNECTIONS;
-    this.#spareMax = Math.max(bounds.min, Math.min(bounds.max, Math.floor(max * share)));
+    this.#maxSpareConnections = Math.max(bounds.min, Math.min(bounds.max, Math.floor(max * share)));
   }
 
   /** The error for a gRPC client beyond the limit. UNAVAILABLE makes clients try another member. */
@@ -48,7 +48,7 @@ export class ConnectionLimit {
   }
 
   get #limitMessage(): string {
-    return `This member has reached its maximum of ${this.#max} client connections. Use another member, or close some.`;
+    return `This member has reached its maximum of ${this.#maxConnections} client connections. Use another member, or close some.`;
   }
 
   add(socket: Socket): void {
@@ -56,18 +56,18 @@ export class ConnectionLimit {
     const name = connectionKey(socket);
     socket.once('close', () => {
       this.sockets.delete(socket);
-      this.#spare.delete(name);
-      if (this.sockets.size < this.#max * (1 - REARM_FREE_FRACTION)) this.#isFull = false;
+      this.#spareConnections.delete(name);
+      if (this.sockets.size < this.#maxConnections * (1 - REARM_FREE_FRACTION)) this.#isFull = false;
     });
-    if (this.sockets.size <= this.#max) return;
-    this.#spare.set(name, socket);
+    if (this.sockets.size <= this.#maxConnections) return;
+    this.#spareConnections.set(name, socket);
     // A spare connection closes after its first response, so the oldest is the least useful.
-    const [oldest] = this.#spare.values();
-    if (this.#spare.size > this.#spareMax) oldest?.destroy();
+    const [oldest] = this.#spareConnections.values();
+    if (this.#spareConnections.size > this.#maxSpareConnections) oldest?.destroy();
     if (this.#isFull) return;
     this.#isFull = true;
     this.#onFull(
-      `maximum of ${this.#max} client connections reached; requests on new ones are rejected. Look for a client that keeps opening connections, or raise --max-connections`,
+      `maximum of ${this.#maxConnections} client connections reached; requests on new ones are rejected. Look for a client that keeps opening connections, or raise --max-connections`,
     );
   }
 
@@ -76,21 +76,21 @@ export class ConnectionLimit {
    * protocol is known.
    */
   admit(socket: Socket): void {
-    if (this.#spare.size === 0) return;
+    if (this.#spareConnections.size === 0) return;
     const name = connectionKey(socket);
-    if (this.sockets.size - this.#spare.size < this.#max) this.#spare.delete(name);
-    if (this.#spare.has(name)) this.#rejectedCount++;
+    if (this.sockets.size - this.#spareConnections.size < this.#maxConnections) this.#spareConnections.delete(name);
+    if (this.#spareConnections.has(name)) this.#rejectedCount++;
   }
 
-  isBeyond(socket: Socket): boolean {
-    return this.#spare.size > 0 && this.#spare.has(connectionKey(socket));
+  isOverLimit(socket: Socket): boolean {
+    return this.#spareConnections.size > 0 && this.#spareConnections.has(connectionKey(socket));
   }
 
   /**
    * Rejects plain HTTP requests beyond the limit, except health and status requests. Returns true if it has responded.
    */
-  rejectIfBeyond(request: HttpRequest, response: HttpResponse): boolean {
-    if (!this.isBeyond(request.socket)) return false;
+  rejectIfOverLimit(request: HttpRequest, response: HttpResponse): boolean {
+    if (!this.isOverLimit(request.socket)) return false;
     response.shouldKeepAlive = false;
     if (SERVED_BEYOND_LIMIT.includes(requestPath(request))) return false;
     send(response, 503, 'text/plain', `${this.#limitMessage}\n`);
@@ -99,7 +99,7 @@ export class ConnectionLimit {
 
   write(out: Exposition): void {
     out.gauge('polder_client_connections', 'Client connections.', this.sockets.size);
-    out.gauge('polder_client_connections_max', 'Maximum number of client connections.', this.#max);
+    out.gauge('polder_client_connections_max', 'Maximum number of client connections.', this.#maxConnections);
     out.counter(
       'polder_client_connections_refused_total',
       'Client connections beyond the maximum.',

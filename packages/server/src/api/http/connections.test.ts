@@ -93,7 +93,7 @@ describe('one connection', () => {
     const session = await openSession();
     const watch = request(session, '/etcdserverpb.Watch/Watch', WATCH_ALL);
     await once(watch, 'data');
-    store.stuck = true;
+    store.isStuck = true;
     for (let round = 0; round < 30; round++) {
       const calls = Array.from({ length: 100 }, () => {
         const call = request(session, '/etcdserverpb.KV/Put', utf8('\n\x01k'));

@@ -37,8 +37,17 @@ test('an allowed origin passes the preflight, and may send requests and read res
 });
 
 test('an invalid origin is rejected at startup', async () => {
-  for (const invalidOrigin of ['', 'a.example', 'https://a.example/', 'https://a.example/x', 'ftp://a.example', 'https://*']) {
-    await expect(startMember({ cors: [invalidOrigin] }), invalidOrigin).rejects.toThrow('an origin like https://console.example');
+  for (const invalidOrigin of [
+    '',
+    'a.example',
+    'https://a.example/',
+    'https://a.example/x',
+    'ftp://a.example',
+    'https://*',
+  ]) {
+    await expect(startMember({ cors: [invalidOrigin] }), invalidOrigin).rejects.toThrow(
+      'an origin like https://console.example',
+    );
   }
 });
 
@@ -82,7 +91,9 @@ test('allowed hosts may have a scheme, a port, spaces and capitals', async () =>
 test.each(['', '*.example', 'a.example/path', 'a.example b.example', 'ann@a.example'])(
   'the allowed host "%s", which no request could match, is rejected at the start',
   async (host) => {
-    await expect(startMember({ ...SINGLE_MEMBER, hostWhitelist: [host] })).rejects.toMatchObject({ code: 'InvalidOptions' });
+    await expect(startMember({ ...SINGLE_MEMBER, hostWhitelist: [host] })).rejects.toMatchObject({
+      code: 'InvalidOptions',
+    });
   },
 );
 

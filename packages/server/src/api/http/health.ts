@@ -31,7 +31,11 @@ export interface HealthContext {
  * Serves `/health` in etcd's format after a linearizable read. As in etcd, a member that rejects writes is unhealthy,
  * unless the client sends `?exclude=NOSPACE`. With `?serializable=true` it needs no quorum.
  */
-export async function serveHealth({ url = '' }: HttpRequest, response: HttpResponse, context: HealthContext): Promise<void> {
+export async function serveHealth(
+  { url = '' }: HttpRequest,
+  response: HttpResponse,
+  context: HealthContext,
+): Promise<void> {
   const query = new URLSearchParams(url.split('?')[1]);
   const corrupt = query.getAll('exclude').includes('CORRUPT') ? null : await whyCorrupt(context);
   const alarm = corrupt ?? (query.getAll('exclude').includes('NOSPACE') ? null : whyNoSpaceAlarm(context));

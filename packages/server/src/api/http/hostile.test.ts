@@ -115,7 +115,7 @@ describe('a request', () => {
   });
 
   test('a read that exceeds its deadline gets DEADLINE_EXCEEDED', async () => {
-    store.stuck = true;
+    store.isStuck = true;
     const request = RangeRequest.encode({ ...RangeRequest.decode(new Uint8Array(0)), key: bytes('k') }).finish();
     expect((await callForError(RANGE, request, 50))[0]).toBe(GrpcCode.deadlineExceeded);
   });
@@ -193,7 +193,9 @@ describe('a frame', () => {
     };
     expect(catchErrorCode(() => new FrameReader(9).push(new Uint8Array([7, 0, 0, 0, 0])))).toBe(GrpcCode.internal);
     expect(catchErrorCode(() => new FrameReader(9).push(new Uint8Array([1, 0, 0, 0, 0])))).toBe(GrpcCode.unimplemented);
-    expect(catchErrorCode(() => new FrameReader(9).push(new Uint8Array([0, 0, 0, 0, 10])))).toBe(GrpcCode.resourceExhausted);
+    expect(catchErrorCode(() => new FrameReader(9).push(new Uint8Array([0, 0, 0, 0, 10])))).toBe(
+      GrpcCode.resourceExhausted,
+    );
     const truncatedReader = new FrameReader(9);
     truncatedReader.push(new Uint8Array([0, 0, 0]));
     expect(catchErrorCode(() => truncatedReader.end())).toBe(GrpcCode.internal);
@@ -248,7 +250,7 @@ test('a call that a closing server refuses is reported as never sent', async () 
 });
 
 test('a call that a closing server interrupts has an unknown outcome', async () => {
-  store.stuck = true;
+  store.isStuck = true;
   const call = client.call(PUT, encodePut(bytes('k'), bytes('v')), CALL_OPTIONS);
   const outcome = expect(call).rejects.toMatchObject({ code: GrpcCode.unavailable, neverSent: false });
   // A response on the same connection proves that the first call has arrived.
@@ -294,7 +296,14 @@ describe('a client that pipelines many HTTP/1.1 requests', () => {
       for (const endMs = performance.now() + 5; performance.now() < endMs; );
     };
     const onBug = (error: unknown): void => void bugs.push(error);
-    listener = await startClientListener({ host: '127.0.0.1', port: 0, store, faults: null, onBug, metrics: [busyWait] });
+    listener = await startClientListener({
+      host: '127.0.0.1',
+      port: 0,
+      store,
+      faults: null,
+      onBug,
+      metrics: [busyWait],
+    });
     const [slow, quick] = [connect(listener.port, '127.0.0.1'), connect(listener.port, '127.0.0.1')];
     await once(quick, 'connect');
     quick.once('data', () => {

@@ -166,7 +166,10 @@ test('link rules are applied completely or not at all', async () => {
 
 test('link rules are rejected if fault injection is off', async () => {
   const listenerWithoutFaults = await startClientListener({ ...LOOPBACK, store, faults: null, onBug: fail });
-  const response = await fetch(`http://127.0.0.1:${listenerWithoutFaults.port}/polder/links`, { method: 'POST', body: '[]' });
+  const response = await fetch(`http://127.0.0.1:${listenerWithoutFaults.port}/polder/links`, {
+    method: 'POST',
+    body: '[]',
+  });
   expect(response.status).toBe(403);
   await listenerWithoutFaults.close();
 });
@@ -222,7 +225,13 @@ test('a backup releases the store when its client disconnects', async () => {
 
 test('a backup ends and releases the store if its client stops reading', async () => {
   await fill();
-  const shortTimeoutListener = await startClientListener({ ...LOOPBACK, store, faults: null, onBug: fail, stallMs: 100 });
+  const shortTimeoutListener = await startClientListener({
+    ...LOOPBACK,
+    store,
+    faults: null,
+    onBug: fail,
+    stallMs: 100,
+  });
   const socket = await startBackup(shortTimeoutListener.port);
   await expect.poll(() => store.snapshotsOpen).toBe(0);
   let bytes = 0;

@@ -88,7 +88,7 @@ export async function startClientListener(options: ClientListenerOptions): Promi
   const createMethods = (clientServices: Services): GrpcMethods =>
     new Map(allMethods(clientServices, access, watches).map((method) => leaderGuard.guard(method)));
   const clients = new Clients(access, { store, faults, membership, leases, registers }, createMethods);
-  const grpc = new GrpcMetrics(clients.nobody.methods);
+  const grpc = new GrpcMetrics(clients.anonymous.methods);
   const metrics: MetricSource[] = [
     (out) => writeStoreMetrics(store, options.usage?.() ?? null, out),
     (out) => watches.write(out),
@@ -101,24 +101,27 @@ export async function startClientListener(options: ClientListenerOptions): Promi
   const { onFull = () => undefined, stallMs = STALL_MS } = options;
   const corsRules = normalizeHosts(options.pages ?? NO_CORS);
   const limit = new ConnectionLimit(onFull, options.maxConnections);
-  access?.reportTo(onFull);
-  const respond = (request: HttpRequest, response: HttpResponse, client = clients.nobody, pages = corsRules) =>
+  access?.setOverloadListener(onFull);
+  const respond = (request: HttpRequest, response: HttpResponse, client = clients.anonymous, pages = corsRules) =>
     void serveHttp(request, response, { ...context, ...client, pages, maxMessageBytes: currentMessageLimit(store) });
   const onRequest = (request: HttpRequest, response: HttpResponse): void => {
-    if (limit.rejectIfBeyond(request, response)) return;
+    if (limit.rejectIfOverLimit(request, response)) return;
     if (OPEN_PATHS.includes(requestPath(request))) respond(request, response);
-    else clients.of(httpRequester(request, options.certificates), (client) => respond(request, response, client));
+    else
+      clients.authenticate(httpRequester(request, options.certificates), (client) =>
+        respond(request, response, client),
+      );
   };
   const http = createHttp1Server(onRequest, stallMs);
   // Beyond the limit, only health checks are served. Other calls get UNAVAILABLE, so that clients fail over.
   const overLimitMethods = clients.rejectingMethods(limit.refusal, [HEALTH_CHECK]);
   const http2 = new Http2Connections((stream) => {
     if (!isGrpc(stream)) return onRequest(...adaptHttp2Stream(stream, stallMs));
-    if (limit.isBeyond(stream.connection.socket)) {
+    if (limit.isOverLimit(stream.connection.socket)) {
       serveGrpcCall(stream, overLimitMethods, grpc, options.onBug);
       return stream.connection.close();
     }
-    clients.of(grpcRequester(stream, options.certificates), ({ methods }) => {
+    clients.authenticate(grpcRequester(stream, options.certificates), ({ methods }) => {
       if (!stream.isClosed) serveGrpcCall(stream, methods, grpc, options.onBug, currentMessageLimit(store));
     });
   }, options.maxConcurrentStreams);
@@ -135,7 +138,7 @@ export async function startClientListener(options: ClientListenerOptions): Promi
     accept(socket);
   });
   const anyHost = { ...corsRules, hosts: undefined };
-  const health = new HealthListeners((...exchange) => respond(...exchange, clients.nobody, anyHost), stallMs);
+  const health = new HealthListeners((...exchange) => respond(...exchange, clients.anonymous, anyHost), stallMs);
   await health.listen(options.healthUrls ?? [], () => listen(server, options.host, options.port));
   let closing: Promise<void> | null = null;
   const close = (): Promise<void> => {

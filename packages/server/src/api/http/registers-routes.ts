@@ -115,7 +115,8 @@ function parse(json: string): Fields {
 function parseOptions(fields: Fields): object {
   const { level, degradeTo, timeoutMs, token, tag, limit, context } = fields;
   for (const each of [timeoutMs, limit]) {
-    if (each !== undefined && typeof each !== 'number') throw invalidRequestError('timeoutMs and limit must be numbers');
+    if (each !== undefined && typeof each !== 'number')
+      throw invalidRequestError('timeoutMs and limit must be numbers');
   }
   for (const each of [token, tag, context]) {
     if (each !== undefined && typeof each !== 'string')

@@ -13,7 +13,7 @@ import { type CorsRules, checkDnsRebinding, checkOrigin, handleCors, isHostAllow
 import { type HttpRequest, type HttpResponse, requestPath } from './exchange.ts';
 import { parseLinkRules } from './faults.ts';
 import type { GatewayContext } from './gateway/index.ts';
-import { buildStatus, type HealthContext, serveHealth, PROBE_PATHS, serveProbe, writeHealth } from './health.ts';
+import { buildStatus, type HealthContext, PROBE_PATHS, serveHealth, serveProbe, writeHealth } from './health.ts';
 import { REGISTERS_PATHS, serveRegisters } from './registers-routes.ts';
 
 const HOST_NOT_ALLOWED =
@@ -166,7 +166,7 @@ async function serveSnapshot(request: HttpRequest, response: HttpResponse, { sto
       'content-type': 'application/octet-stream',
       'content-disposition': `attachment; filename="polder-${appliedIndex}.snapshot"`,
     });
-    while (request.method !== 'HEAD' && !backup.isWhole && !response.destroyed) {
+    while (request.method !== 'HEAD' && !backup.isComplete && !response.destroyed) {
       if (!response.write(await backup.read())) await waitForDrain(response);
     }
     response.end();

@@ -5,7 +5,7 @@ import { askEtcd, hasEtcd } from '@polder/test-support/etcd-process';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { ETCD_FACTS } from '../../testing/etcd-facts.ts';
 import { MemoryStore } from '../../testing/memory-store.ts';
-import { type WatchClient, createWatchClient } from '../../testing/watch-client.ts';
+import { createWatchClient, type WatchClient } from '../../testing/watch-client.ts';
 import { collectWatchFacts } from '../../testing/watch-facts.ts';
 import { type ClientListener, startClientListener } from './listener.ts';
 
@@ -56,15 +56,15 @@ test('a watch from the compacted revision reports a deletion at that revision', 
   await store.propose({ type: 'compact', revision: 3 }, { signal });
   const stream = client.open();
   stream.create({ key: utf8('a'), start_revision: 3 });
-  expect(await stream.hear()).toBe('watch 0 at 3: created');
-  expect(await stream.hear()).toBe('watch 0 at 3: DELETE a= (0 3 0)');
+  expect(await stream.nextLine()).toBe('watch 0 at 3: created');
+  expect(await stream.nextLine()).toBe('watch 0 at 3: DELETE a= (0 3 0)');
 });
 
 describe('a slow client', () => {
   test('causes no buffering, is counted in the metrics, and eventually gets every event', async () => {
     const stream = client.open();
     stream.create({ ...ALL, prev_kv: true });
-    await stream.hear();
+    await stream.nextLine();
     stream.pause();
     const value = new Uint8Array(100_000).fill(120);
     for (let i = 0; i < 80; i++) await put('k', value);
@@ -85,13 +85,13 @@ describe('a slow client', () => {
     const [slow, quick] = [client.open(), other.open()];
     for (const stream of [slow, quick]) {
       stream.create(ALL);
-      await stream.hear();
+      await stream.nextLine();
     }
     slow.pause();
     const value = new Uint8Array(500_000);
     for (let i = 0; i < 20; i++) {
       await put('k', value);
-      expect(await quick.hear()).toContain(`(2 ${i + 2} ${i + 1})`);
+      expect(await quick.nextLine()).toContain(`(2 ${i + 2} ${i + 1})`);
     }
     other.close();
   });
@@ -122,28 +122,28 @@ describe('a stream', () => {
     const stream = client.open();
     for (const id of [1, 2, 3]) {
       stream.create({ ...ALL, watch_id: id });
-      await stream.hear();
+      await stream.nextLine();
     }
     expect(await metric('etcd_debugging_mvcc_watcher_total')).toBe(3);
     expect(await metric('etcd_debugging_mvcc_watch_stream_total')).toBe(1);
-    stream.leave();
+    stream.abort();
     while ((await metric('etcd_debugging_mvcc_watcher_total')) > 0);
     expect(await metric('etcd_debugging_mvcc_watch_stream_total')).toBe(0);
   });
 
   test('is rejected if its client requires a leader and there is none', async () => {
     store.failure = 'NoLeader';
-    expect(await client.open({ hasleader: 'true' }).hear()).toBe('code 14: etcdserver: no leader');
+    expect(await client.open({ hasleader: 'true' }).nextLine()).toBe('code 14: etcdserver: no leader');
     const stream = client.open();
     stream.create(ALL);
-    expect(await stream.hear()).toBe('watch 0 at 1: created');
+    expect(await stream.nextLine()).toBe('watch 0 at 1: created');
   });
 
   test('ends when the server stops, with a status that makes clients try another member', async () => {
     const stream = client.open();
     stream.create(ALL);
-    await stream.hear();
+    await stream.nextLine();
     store.watches.stop();
-    expect(await stream.hear()).toBe('code 14: etcdserver: server stopped');
+    expect(await stream.nextLine()).toBe('code 14: etcdserver: server stopped');
   });
 });

@@ -28,11 +28,11 @@ import { startReplacing } from '../../host/membership/self-replacement.ts';
 import {
   clientHost,
   type EmbeddedOptions,
+  getUrlScheme,
   type MemberEnvironment,
   type Placement,
   resolveBindAddress,
   resolveOptions,
-  getUrlScheme,
 } from '../../host/options.ts';
 import type { SessionToken } from '../../host/session.ts';
 import type { Exposition, MetricSource } from '../../metrics/exposition.ts';
@@ -196,7 +196,7 @@ async function startOnce(options: MemberOptions, environment: MemberEnvironment)
   const leases = new LeaseKeeper(host, lessor);
   let service: RegistersService | null = null;
   const alarms: AlarmBoard = new AlarmBoard(host, {
-    lacksRoom: () => space.shortage !== null,
+    lacksRoom: () => space.shortageReason !== null,
     isDamaged: () => isDamaged(host),
   });
   const integrity = new IntegrityMonitor(host, alarms.corruption);

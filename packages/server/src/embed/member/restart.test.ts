@@ -41,7 +41,7 @@ async function start(options: Partial<MemberOptions> & { readonly name: string }
 }
 
 async function connect(member: Member): Promise<Client> {
-  const client = await Client.of(member);
+  const client = await Client.connect(member);
   clients.push(client);
   return client;
 }

@@ -5,7 +5,11 @@ import { realFileSystem } from '../../storage/disk/file-system.ts';
 import { type MemberOptions, startMember } from './member.ts';
 
 const membersWithIds = (...ids: readonly number[]) => ids.map((id, index) => ({ name: `m${index + 1}`, id }));
-const cluster = (...ids: readonly number[]) => ({ name: 'm1', members: membersWithIds(...ids), network: new LocalNetwork() });
+const cluster = (...ids: readonly number[]) => ({
+  name: 'm1',
+  members: membersWithIds(...ids),
+  network: new LocalNetwork(),
+});
 const pbft = () => ({ ...cluster(1, 2, 3, 4), consensus: 'pbft' as const });
 
 test.each<[string, MemberOptions, string]>([

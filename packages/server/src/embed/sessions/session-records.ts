@@ -59,7 +59,7 @@ export class SessionRecords {
   }
 
   /** Returns whether any process but the given one has executed a command after `afterSequence`. */
-  isContinued(id: number, afterSequence: number, by: Origin): boolean {
+  isResumedByOther(id: number, afterSequence: number, by: Origin): boolean {
     const record = this.#records.get(id);
     if (record === undefined || record.sequence <= afterSequence) return false;
     return record.isByState && !isSameProcess(record.by, by);
@@ -74,7 +74,11 @@ export class SessionRecords {
     return { type: 'repeat', result: record.result, by: record.by };
   }
 
-  keep(id: number, command: Pick<SessionRecord, 'sequence' | 'checksum' | 'by' | 'isByState'>, result: Uint8Array): void {
+  record(
+    id: number,
+    command: Pick<SessionRecord, 'sequence' | 'checksum' | 'by' | 'isByState'>,
+    result: Uint8Array,
+  ): void {
     this.end(id);
     const cached = result.length <= MAX_CACHED_RESULT_BYTES ? result : null;
     this.#records.set(id, { ...command, result: cached });

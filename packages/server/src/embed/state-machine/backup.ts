@@ -60,7 +60,7 @@ export async function writeBackup(snapshot: Sealer, path: string): Promise<void>
     const file = await open(tempPath, 'wx', 0o600);
     try {
       while (!snapshot.prepare()) await yieldToEventLoop();
-      while (!backup.isWhole) await file.writeFile(await backup.read());
+      while (!backup.isComplete) await file.writeFile(await backup.read());
       await file.sync();
     } finally {
       await file.close();
@@ -169,7 +169,7 @@ async function restoreOnDisk(
   await mkdir(directory);
   const copy = new CopyReceiver();
   const restored = machine.restore(directory, copy);
-  restored.catch(() => copy.drop());
+  restored.catch(() => copy.abort());
   const decoder = new SnapshotDecoder(copy);
   for await (const piece of readBackup(file)) {
     decoder.write(piece);

@@ -40,7 +40,8 @@ it('a member whose snapshot is damaged fetches the leader’s, and reports that 
   await damaged.snapshot();
   await damaged.close();
   const dataDirectory = join(directory, damaged.name);
-  for (const file of readdirSync(dataDirectory)) if (file.startsWith('snapshot-')) truncateSync(join(dataDirectory, file), 30);
+  for (const file of readdirSync(dataDirectory))
+    if (file.startsWith('snapshot-')) truncateSync(join(dataDirectory, file), 30);
 
   const restarted = await track(start(placements.get(damaged.name) ?? expect.fail('the member was started')));
   await waitFor('the repair', () => !restarted.health().isRepairing);

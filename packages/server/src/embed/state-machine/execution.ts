@@ -121,7 +121,7 @@ export class Execution<Result> {
       case 'end': {
         const { session, settled } = envelope;
         const isResumedElsewhere =
-          this.#tracksProposers && settled !== undefined && this.#sessions.isContinued(session, settled, proposer);
+          this.#tracksProposers && settled !== undefined && this.#sessions.isResumedByOther(session, settled, proposer);
         if (!isResumedElsewhere) this.#sessions.end(session);
         return { type: 'done' };
       }
@@ -137,7 +137,7 @@ export class Execution<Result> {
         const result = this.#run(command, context, this.#encode);
         const { member, boot } = proposer;
         const record = { sequence, checksum, by: { member, boot }, isByState: this.#tracksProposers };
-        this.#sessions.keep(session, record, result);
+        this.#sessions.record(session, record, result);
         return { type: 'result', result };
       }
       case 'repeat':

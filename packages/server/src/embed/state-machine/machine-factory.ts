@@ -13,7 +13,8 @@ export function checkedFactory<Machine extends object>(
       'InvalidOptions',
       `options.stateMachine ${problem}. The member was not started. Usage: stateMachine: () => new Counter()`,
     );
-  if (/^class\b/.test(Function.prototype.toString.call(create))) throw invalidOptionsError('must be a function, and is a class');
+  if (/^class\b/.test(Function.prototype.toString.call(create)))
+    throw invalidOptionsError('must be a function, and is a class');
   return () => {
     const machine = create();
     const missing = methods.find((method) => typeof machine?.[method] !== 'function');

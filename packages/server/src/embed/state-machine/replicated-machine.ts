@@ -79,7 +79,7 @@ export class ReplicatedMachine<Command, Result, State, View>
   }
 
   /** Whether the user's `apply` declares a command parameter. */
-  get readsCommands(): boolean {
+  get takesCommand(): boolean {
     return this.#machine.apply.length > 0;
   }
 
@@ -110,7 +110,7 @@ export class ReplicatedMachine<Command, Result, State, View>
 
   /** Whether the bytes that members compare are equal exactly when their states are equal. */
   get isComparable(): boolean {
-    return this.#options.codecs.state.isExact || this.#machine.digest !== undefined;
+    return this.#options.codecs.state.isDeterministic || this.#machine.digest !== undefined;
   }
 
   /** False while the state is being copied for a snapshot. */

@@ -369,7 +369,7 @@ export async function startReplicated<Command, Result, State, View>(
   heapBudget.start();
   host.onClose(async () => heapBudget.close());
   await host.begin();
-  const rules = { codec: customCodecs.command, check, isRead: machine.readsCommands };
+  const rules = { codec: customCodecs.command, check, isRead: machine.takesCommand };
   return new Replicated(host, {
     encode: (command) => {
       heapBudget.check();

@@ -56,13 +56,13 @@ type Transport = Pick<PeerTransport, 'send' | 'listen' | 'reachable' | 'close' |
 interface Greeting {
   /** The kind of state that the peer replicates, or null if unknown. */
   readonly state: string | null;
-  readonly supported: number;
+  readonly supportedVersion: number;
   /** Indexes of log entries that the peer skips. */
   readonly skips: readonly number[];
   /** The peer's cluster id. Earlier releases do not send it. */
   readonly cluster: number | undefined;
   /** A random id of the peer's incarnation. Earlier releases do not send it. */
-  readonly process: number | undefined;
+  readonly incarnation: number | undefined;
   /**
    * If the peer is requesting a replacement, the id of the data directory that needs a new member id; otherwise 0.
    * Releases without replacement do not send it.
@@ -92,9 +92,9 @@ interface Peer {
   readonly joins: boolean;
   greeting: Greeting | null;
   refusal: HandshakeRejection | null;
-  refusedMs: number;
-  askedMs: number;
-  questions: number;
+  rejectedAtMs: number;
+  probedAtMs: number;
+  probeCount: number;
 }
 
 export interface AdmissionOptions {
@@ -171,7 +171,7 @@ export class Admission implements RulesPeers {
   /** Returns the newest state-machine version that a connected peer supports, or null if it is unknown. */
   supportOf(peer: number): number | null {
     if (this.#transport?.reachable().includes(peer) !== true) return null;
-    return this.#peers.get(peer)?.greeting?.supported ?? null;
+    return this.#peers.get(peer)?.greeting?.supportedVersion ?? null;
   }
 
   /** Whether a peer's release understands the cluster id at the end of a frame. */
@@ -228,7 +228,7 @@ export class Admission implements RulesPeers {
   }
 
   #isSameVersion(greeting: Greeting | null | undefined): boolean {
-    return greeting?.appliesFor !== undefined && greeting.supported === this.#rules.supported;
+    return greeting?.appliesFor !== undefined && greeting.supportedVersion === this.#rules.supported;
   }
 
   /**
@@ -273,16 +273,16 @@ export class Admission implements RulesPeers {
     if (notice !== undefined && notice.name === this.#options.self?.name) this.#ownReplacement?.onNotice(notice);
     if (to === ANYONE) return null;
     if (this.#ownReplacement?.isApplicant === true) return beingReplacedRejection(this.#options.self?.name);
-    const connectedProcess = this.#peers.get(member)?.greeting?.process ?? greeting?.process;
+    const connectedProcess = this.#peers.get(member)?.greeting?.incarnation ?? greeting?.incarnation;
     // A second process must not displace the one that is connected.
-    if (connectedProcess !== greeting?.process && this.#transport?.hears?.(member) === true)
+    if (connectedProcess !== greeting?.incarnation && this.#transport?.hears?.(member) === true)
       return secondProcessRejection(member);
     const refusal =
       greeting === null ? this.#cachedRejection(this.#peers.get(member)) : this.#checkGreeting(member, greeting);
     if (refusal === null || greeting !== null) {
       // Peers that are still connected will be asked to greet again.
       if (this.#peers.size >= MAX_PEERS) this.#peers.clear();
-      this.#peers.set(member, { ...newPeer(joins), greeting, refusal, refusedMs: this.#nowMs() });
+      this.#peers.set(member, { ...newPeer(joins), greeting, refusal, rejectedAtMs: this.#nowMs() });
     }
     return refusal;
   }
@@ -311,8 +311,8 @@ export class Admission implements RulesPeers {
   #onGreeting(from: number, frame: Uint8Array): void {
     const greeting = decodeGreeting(frame);
     if (greeting === undefined) return;
-    const askedMs = this.#peers.get(from)?.askedMs ?? Number.NEGATIVE_INFINITY;
-    this.#peers.set(from, { ...newPeer(false), greeting, askedMs });
+    const probedAtMs = this.#peers.get(from)?.probedAtMs ?? Number.NEGATIVE_INFINITY;
+    this.#peers.set(from, { ...newPeer(false), greeting, probedAtMs });
     // Reject a mismatched peer now rather than at its first proposal.
     this.#isAdmitted(from);
     if (greeting.asks) this.#transport?.send(from, this.greeting(), CHANNELS.greetings);
@@ -353,7 +353,9 @@ export class Admission implements RulesPeers {
     }
     const isInGracePeriod =
       this.#nowMs() < this.#startedMs + (GRACE_TIMEOUTS * (timing?.electionTimeoutUs ?? 1e6)) / 1_000;
-    return others.some(({ id }) => this.#isStillLoading(id) || (isInGracePeriod && this.#getPeer(id).greeting === null));
+    return others.some(
+      ({ id }) => this.#isStillLoading(id) || (isInGracePeriod && this.#getPeer(id).greeting === null),
+    );
   }
 
   /** Whether the peer is still loading its log, and so does not know its cluster yet. If so, greets it again. */
@@ -362,8 +364,8 @@ export class Admission implements RulesPeers {
     if (peer.greeting?.cluster !== CLUSTER_ID_UNREAD || this.#transport?.reachable().includes(id) !== true)
       return false;
     const nowMs = this.#nowMs();
-    if (nowMs >= peer.askedMs + PROBE_INTERVAL_MS) {
-      peer.askedMs = nowMs;
+    if (nowMs >= peer.probedAtMs + PROBE_INTERVAL_MS) {
+      peer.probedAtMs = nowMs;
       this.#greet(id);
     }
     return true;
@@ -375,16 +377,16 @@ export class Admission implements RulesPeers {
 
   /** The greeting that is assumed for the first release, which sends none. */
   get #firstReleaseGreeting(): Greeting {
-    return { state: null, supported: this.#rules.first, skips: [], cluster: undefined, process: undefined };
+    return { state: null, supportedVersion: this.#rules.first, skips: [], cluster: undefined, incarnation: undefined };
   }
 
   /** Asks a peer for its greeting. Frames from and to it are dropped meanwhile; the protocols retransmit them. */
   #requestGreeting(id: number, peer: Peer): void {
     const nowMs = this.#nowMs();
-    if (nowMs < peer.askedMs + PROBE_INTERVAL_MS) return;
-    peer.askedMs = nowMs;
-    peer.questions++;
-    if (peer.questions > MAX_PROBES) {
+    if (nowMs < peer.probedAtMs + PROBE_INTERVAL_MS) return;
+    peer.probedAtMs = nowMs;
+    peer.probeCount++;
+    if (peer.probeCount > MAX_PROBES) {
       const why = `Member ${id} does not say which version of the rules it supports`;
       const message = `${why}, like versions before the first release. Run the same version of Polder on every member.`;
       return this.#reject(id, peer, { code: 'VersionMismatch', message });
@@ -406,12 +408,12 @@ export class Admission implements RulesPeers {
     this.#transport?.send(peer, this.greeting(true), CHANNELS.greetings);
   }
 
-  #checkGreeting(id: number, { state, supported, skips, cluster = 0 }: Greeting): HandshakeRejection | null {
+  #checkGreeting(id: number, { state, supportedVersion, skips, cluster = 0 }: Greeting): HandshakeRejection | null {
     if (areDifferentClusters(cluster, this.#clusterId))
       return { code: 'WrongCluster', message: describeOtherCluster(id) };
     const { agreed } = this.#rules;
-    if (supported < agreed) {
-      const known = supported < 0 ? 'the rules of the first release' : `rules up to version ${supported}`;
+    if (supportedVersion < agreed) {
+      const known = supportedVersion < 0 ? 'the rules of the first release' : `rules up to version ${supportedVersion}`;
       const why = `Member ${id} executes the log by ${known}, but the cluster has agreed on version ${agreed}`;
       return { code: 'VersionMismatch', message: `${why}. Start it with the version of Polder that the others run.` };
     }
@@ -428,15 +430,15 @@ export class Admission implements RulesPeers {
 
   #reject(id: number, peer: Peer, refusal: HandshakeRejection): void {
     peer.refusal = refusal;
-    peer.refusedMs = this.#nowMs();
-    peer.questions = 0;
+    peer.rejectedAtMs = this.#nowMs();
+    peer.probeCount = 0;
     this.#warnings.warn({ code: refusal.code, peer: id }, `peer rejected: ${refusal.message}`);
     this.#transport?.hangUp?.(id);
   }
 
   #cachedRejection(peer: Peer | undefined): HandshakeRejection | null {
     if (peer === undefined || peer.refusal === null) return null;
-    if (this.#nowMs() >= peer.refusedMs + REJECTION_TTL_MS) peer.refusal = null;
+    if (this.#nowMs() >= peer.rejectedAtMs + REJECTION_TTL_MS) peer.refusal = null;
     return peer.refusal;
   }
 
@@ -472,21 +474,21 @@ export function greetingClusterId({ phase, cluster = 0 }: Pick<DriverStatus, 'ph
 }
 
 function newPeer(joins: boolean): Peer {
-  return { joins, greeting: null, refusal: null, refusedMs: 0, askedMs: Number.NEGATIVE_INFINITY, questions: 0 };
+  return { joins, greeting: null, refusal: null, rejectedAtMs: 0, probedAtMs: Number.NEGATIVE_INFINITY, probeCount: 0 };
 }
 
 /** Returns undefined if the frame is not a greeting. Later versions may add fields at the end. */
 function decodeGreeting(frame: Uint8Array): (Greeting & { readonly asks: boolean }) | undefined {
   try {
     const reader = new ByteReader(frame);
-    const [asks, state, supported] = [reader.bool(), reader.string(), reader.varint()];
+    const [asks, state, supportedVersion] = [reader.bool(), reader.string(), reader.varint()];
     const count = reader.remaining === 0 ? 0 : Math.min(reader.varint(), reader.remaining);
     const skips = Array.from({ length: count }, () => reader.varint());
-    const [cluster, process] = reader.remaining === 0 ? [] : [reader.varint(), reader.varint()];
-    if (reader.remaining === 0) return { asks, state, supported, skips, cluster, process };
+    const [cluster, incarnation] = reader.remaining === 0 ? [] : [reader.varint(), reader.varint()];
+    if (reader.remaining === 0) return { asks, state, supportedVersion, skips, cluster, incarnation };
     const appliesFor = reader.varint();
     const notice = reader.bool() ? { name: reader.string(), ...replacementNoticeCodec.decode(reader) } : undefined;
-    return { asks, state, supported, skips, cluster, process, appliesFor, notice };
+    return { asks, state, supportedVersion, skips, cluster, incarnation, appliesFor, notice };
   } catch (error) {
     if (error instanceof PolderError) return undefined;
     throw error;

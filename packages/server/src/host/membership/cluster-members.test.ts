@@ -54,17 +54,24 @@ it('members with an ephemeral client port list the assigned port', async () => {
 });
 
 it('with a fixed membership, client addresses come from the options', () => {
-  const given = [1, 2].map((id) => {
+  const listedMembers = [1, 2].map((id) => {
     return { id, name: `m${id}`, peerHost: 'h', peerPort: id, clientHost: 'new', clientPort: id };
   });
-  const before = given.map((member) => ({ ...member, clientHost: 'old' }));
+  const before = listedMembers.map((member) => ({ ...member, clientHost: 'old' }));
   const members = before.map(({ id, ...context }) => {
     const rest = { directory: id, votes: true, voted: false, leaves: false };
     return { id, context: encodeMemberContext(context), ...rest };
   });
   const listClientHosts = (isFixed: boolean): string[] => {
     const schemes = { clients: 'http', peers: 'http' } as const;
-    const list = new ClusterMembers({ cluster: 'c', member: 1, schemes, given, isFixed, onPeers: () => undefined });
+    const list = new ClusterMembers({
+      cluster: 'c',
+      member: 1,
+      schemes,
+      listedMembers,
+      isFixed,
+      onPeers: () => undefined,
+    });
     list.observe({ members, joint: false, nextMember: 3 });
     return list.members.map(({ clientHost }) => clientHost);
   };
@@ -75,7 +82,7 @@ it('with a fixed membership, client addresses come from the options', () => {
 });
 
 it('a waiting member prints a command that is safely quoted for the shell, whatever its name', () => {
-  const given = ['old', "new'; echo $(id)"].map((name, at) => {
+  const listedMembers = ['old', "new'; echo $(id)"].map((name, at) => {
     return { id: at + 1, name, peerHost: 'h', peerPort: at + 1, clientHost: 'c', clientPort: at + 1 };
   });
   const schemes = { clients: 'http', peers: 'http' } as const;
@@ -84,7 +91,7 @@ it('a waiting member prints a command that is safely quoted for the shell, whate
     joins: false,
     schemes,
     member: 2,
-    given,
+    listedMembers,
     isFixed: false,
     onPeers: () => {},
   });

@@ -55,13 +55,13 @@ export interface ClusterMembersOptions {
   /** URL schemes of this member, which all members share: they all use TLS, or none does. */
   readonly schemes: { readonly clients: Scheme; readonly peers: Scheme };
   /** The members from this process's options, used until a configuration is known. */
-  readonly given: readonly NumberedMember[];
+  readonly listedMembers: readonly NumberedMember[];
   /** Whether the membership is fixed. All client addresses then come from the options. Default: false. */
   readonly isFixed?: boolean;
   /**
    * Called once with this member's id, as soon as it belongs to a cluster. Its data is bound to that id from then on.
    */
-  readonly onNumbered?: (number: number) => void;
+  readonly onIdAssigned?: (number: number) => void;
   /** Called with the addresses of the other members. */
   readonly onPeers: (peers: readonly PeerAddress[]) => void;
 }
@@ -122,12 +122,12 @@ export class ClusterMembers {
 
   /** The handshake data that a `LocalNetwork` shows to other members. `joins` is evaluated on each access. */
   get introduction(): Pick<Hello, 'member' | 'about' | 'joins'> {
-    const { member, given } = this.#options;
+    const { member, listedMembers } = this.#options;
     const isWaiting = (): boolean => this.waits;
     return {
       member,
       about: defined(
-        given.find(({ id }) => id === member),
+        listedMembers.find(({ id }) => id === member),
         'the list includes this member',
       ),
       get joins() {
@@ -166,8 +166,8 @@ export class ClusterMembers {
   }
 
   #formatAdvice(reporter: number, number: number): string {
-    const { given, member } = this.#options;
-    const cluster = given.find(({ id }) => id === reporter);
+    const { listedMembers, member } = this.#options;
+    const cluster = listedMembers.find(({ id }) => id === reporter);
     const [name, reporterName] = [this.nameOf(member), cluster?.name ?? 'another member of its list'];
     const why = `${name} founds no cluster, because ${reporterName} belongs to one already. It waits to be added.`;
     const otherwise =
@@ -177,8 +177,8 @@ export class ClusterMembers {
       return `${why} ${how} ${otherwise}`;
     }
     // Member ids are assigned in ascending order.
-    const added = given.filter(({ id }) => id >= (number || member) && id <= member);
-    const how = given.some(({ clientPort }) => clientPort !== 0)
+    const added = listedMembers.filter(({ id }) => id >= (number || member) && id <= member);
+    const how = listedMembers.some(({ clientPort }) => clientPort !== 0)
       ? added.map((each) => this.#formatAddCommand(each, cluster)).join(' && ')
       : added.map((each) => formatAddCalls(each, cluster?.name ?? 'member')).join(' ');
     return `${why} Run: ${how} (${otherwise})`;
@@ -204,7 +204,7 @@ export class ClusterMembers {
 
   #recordMemberId(): void {
     this.#isIdRecorded = true;
-    const { member, directory, onNumbered } = this.#options;
+    const { member, directory, onIdAssigned } = this.#options;
     const self = this.given(member);
     // The configuration has the directory ids of added members. Initial members are known only by name and address.
     const isOwn = (each: ClusterMember): boolean =>
@@ -212,7 +212,7 @@ export class ClusterMembers {
         ? !this.#isAdded && each.name === self?.name && this.#hasOwnAddress(each)
         : each.directory === directory;
     const number = this.#members.find(isOwn)?.id ?? member;
-    onNumbered?.(number);
+    onIdAssigned?.(number);
     if (number === member) return;
     const why = `${self?.name} is member ${number} of its cluster, but the list gives it the number ${member}`;
     throw new PolderError('OtherNumber', `${why}. Nothing is lost. Start it again: it then keeps its number.`);
@@ -278,7 +278,7 @@ export class ClusterMembers {
   peers(): PeerAddress[] {
     // Exclude reserved slots: a process may talk to the members only after it has claimed its slot.
     const members = this.#members.filter((member) => !isUnclaimed(member));
-    const known: readonly NumberedMember[] = this.#members.length > 0 ? members : this.#options.given;
+    const known: readonly NumberedMember[] = this.#members.length > 0 ? members : this.#options.listedMembers;
     return known
       .filter((member) => member.id !== this.#options.member && member.peerPort !== 0 && !this.#hasOwnAddress(member))
       .map(({ id, peerHost, peerPort }) => {
@@ -308,7 +308,7 @@ export class ClusterMembers {
    * on.
    */
   given(id: number): NumberedMember | undefined {
-    const given = this.#options.given.find((member) => member.id === id);
+    const given = this.#options.listedMembers.find((member) => member.id === id);
     if (given === undefined || id !== this.#options.member || this.#clientPort === null) return given;
     return { ...given, clientPort: this.#clientPort };
   }

@@ -43,7 +43,13 @@ function helloFrom(member: number, name: string, more: Partial<Hello> = {}): Hel
 function createLeader(found: Hello | null, options: Partial<MembershipServiceOptions> = {}) {
   const changes: MembershipChange[] = [];
   const schemes = { clients: 'http', peers: 'http' } as const;
-  const clusterMembers = new ClusterMembers({ cluster: 'test', schemes, member: 1, given: [], onPeers: () => {} });
+  const clusterMembers = new ClusterMembers({
+    cluster: 'test',
+    schemes,
+    member: 1,
+    listedMembers: [],
+    onPeers: () => {},
+  });
   clusterMembers.observe(CONFIGURATION);
   const ask = async (): Promise<Hello> => {
     if (found === null) throw new PolderError('NotReachable', 'Nobody listens');
@@ -88,7 +94,9 @@ describe('a leader', () => {
   test('binds a reserved id to the data directory of the process that claims it', async () => {
     const { perform, changes } = createLeader(helloFrom(4, 'd'));
     expect(await perform(add(4))).toBe(4);
-    expect(changes).toEqual([{ type: 'claim', id: 4, directory: 99, context: encodeMemberContext(createContext('d', 4)) }]);
+    expect(changes).toEqual([
+      { type: 'claim', id: 4, directory: 99, context: encodeMemberContext(createContext('d', 4)) },
+    ]);
   });
 
   test('changes nothing when an addition or a reservation is retried', async () => {

@@ -39,7 +39,7 @@ function createLeader(
     cluster: 'test',
     schemes: { clients: 'http', peers: 'http' },
     member: 1,
-    given: [],
+    listedMembers: [],
     onPeers: () => undefined,
   });
   clusterMembers.observe(configuration);

@@ -297,7 +297,10 @@ export class MembershipService {
         : { ...before, clientHost: client.host, clientPort: client.port };
     const addresses = encodeMemberContext({ ...about, name: before.name, peerHost: host, peerPort: port });
     const existing = memberOf(this.#configuration(), id);
-    const context = withReplacementStage(addresses, existing === undefined ? null : replacementStageOf(existing.context));
+    const context = withReplacementStage(
+      addresses,
+      existing === undefined ? null : replacementStageOf(existing.context),
+    );
     await this.#change([{ type: 'readdress', id, context }], signal);
     return id;
   }
@@ -389,7 +392,8 @@ export class MembershipService {
       throw new PolderError('BadTransferee', `${clusterMembers.nameOf(to)} is not a voter, so it cannot lead.`);
     }
     for (let attempt = 0; ; attempt++) {
-      if (this.#isStopped) throw new PolderError('Unknown', 'This member stopped. Run "polder status" to see the leader.');
+      if (this.#isStopped)
+        throw new PolderError('Unknown', 'This member stopped. Run "polder status" to see the leader.');
       const { leader, role } = driver().status();
       if (role !== 'leader' && leader !== 0) return leader;
       if (role === 'leader' && attempt % 10 === 0) driver().transferLeadership(to);

@@ -127,7 +127,11 @@ async function findId(viaMember: Member, name: string): Promise<bigint> {
 }
 
 async function remove(viaMember: Member, name: string): Promise<void> {
-  await call(viaMember, 'Cluster/MemberRemove', MemberRemoveRequest.encode({ ID: await findId(viaMember, name) }).finish());
+  await call(
+    viaMember,
+    'Cluster/MemberRemove',
+    MemberRemoveRequest.encode({ ID: await findId(viaMember, name) }).finish(),
+  );
 }
 
 async function perform(viaMember: Member, request: MembershipRequest) {

@@ -1,7 +1,7 @@
 import { protocolOf } from '@polder/core';
 import { FileDisk } from '../../storage/disk/file-disk.ts';
 import type { MemoryDisk } from '../../storage/memory-disk.ts';
-import { type ResolvedOptions, getUrlScheme, withDefaultAddresses } from '../options.ts';
+import { getUrlScheme, type ResolvedOptions, withDefaultAddresses } from '../options.ts';
 import { ClusterMembers, type ClusterMembersOptions } from './cluster-members.ts';
 
 /** Creates a member's view of its cluster, which records the member's number in its data directory. */
@@ -16,9 +16,9 @@ export function newClusterMembers(
     schemes: { clients: getUrlScheme(certificates.clients), peers: getUrlScheme(certificates.peers) },
     member: self.id,
     directory: disk.identity.directory,
-    given: members.map(withDefaultAddresses),
+    listedMembers: members.map(withDefaultAddresses),
     isFixed: protocolOf(consensus).signs,
     onPeers,
-    onNumbered: (number) => disk instanceof FileDisk && disk.recordNumber(number),
+    onIdAssigned: (number) => disk instanceof FileDisk && disk.recordMemberId(number),
   });
 }

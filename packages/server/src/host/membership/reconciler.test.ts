@@ -25,7 +25,7 @@ function createReconciler() {
     cluster: 'test',
     schemes: { clients: 'http', peers: 'http' },
     member: 1,
-    given: [{ id: 1, name: 'm1', peerHost: 'h', peerPort: 1, clientHost: 'h', clientPort: 0 }],
+    listedMembers: [{ id: 1, name: 'm1', peerHost: 'h', peerPort: 1, clientHost: 'h', clientPort: 0 }],
     onPeers: () => undefined,
   });
   const asked: MembershipRequest[] = [];

@@ -96,7 +96,13 @@ export class MembershipReconciler {
     this.#announcedToLeader = leader;
     if (this.#announcementsLeft === 0) return;
     this.#announcementsLeft--;
-    const request = { type: 'readdress', member, host: configured.peerHost, port: configured.peerPort, client } as const;
+    const request = {
+      type: 'readdress',
+      member,
+      host: configured.peerHost,
+      port: configured.peerPort,
+      client,
+    } as const;
     try {
       await perform(request, this.#stepSignal());
     } catch (error) {

@@ -85,7 +85,7 @@ export class ReplacementService {
     const error = this.#selfReplacement?.onFailure(cause) ?? cause;
     const { options } = this.#host;
     this.#closed.abort();
-    if (error instanceof ReplacementStop && error.continues) this.#logRestart(error);
+    if (error instanceof ReplacementStop && error.shouldRestart) this.#logRestart(error);
     else options.logger.fatal({ err: cause }, 'stopped');
     return error;
   }
@@ -105,7 +105,7 @@ export class ReplacementService {
    * then.
    */
   async untilSettled(): Promise<void> {
-    await this.#selfReplacement?.untilSettled();
+    await this.#selfReplacement?.waitForVerdict();
     await this.#host.until(() => true);
   }
 
@@ -137,7 +137,7 @@ export class ReplacementService {
     const failure = this.#getRegistersFailure();
     if (!(failure instanceof PolderError) || !(isUnusableDirectory(failure) || failure.code === 'DirectoryLost'))
       return;
-    if (this.#selfReplacement?.applyWhileRunning(failure) === true) this.#admission.greetAll();
+    if (this.#selfReplacement?.requestWhileRunning(failure) === true) this.#admission.greetAll();
   }
 
   #isProbeDue({ id, peerPort }: ClusterMember): boolean {
@@ -165,7 +165,12 @@ export class ReplacementService {
     this.#nextProbeMs.set(id, performance.now() + PROBE_EVERY_MS);
   }
 
-  async #admit(former: ClusterMember, directory: number, context: Uint8Array, applicantHasSameVersion: boolean): Promise<void> {
+  async #admit(
+    former: ClusterMember,
+    directory: number,
+    context: Uint8Array,
+    applicantHasSameVersion: boolean,
+  ): Promise<void> {
     const { options, clusterMembers } = this.#host;
     const others = clusterMembers.members.filter(({ id }) => id !== former.id && id !== options.self.id);
     const isSameVersion = applicantHasSameVersion && others.every(({ id }) => this.#admission.runsSameVersion(id));

@@ -68,7 +68,8 @@ function parseChanges(value: unknown): NumberedChange[] {
 }
 
 function parseAddress({ host, port }: Record<string, unknown>): { host: string; port: number } {
-  if (typeof host !== 'string' || host === '' || host.length > 255) throw invalidRequestError('host must be a name or an address');
+  if (typeof host !== 'string' || host === '' || host.length > 255)
+    throw invalidRequestError('host must be a name or an address');
   // On a `LocalNetwork` the name is the address, and the port is 0.
   if (!Number.isInteger(port) || (port as number) < 0 || (port as number) > 65_535)
     throw invalidRequestError('port must be from 0 to 65535');
@@ -76,12 +77,14 @@ function parseAddress({ host, port }: Record<string, unknown>): { host: string; 
 }
 
 function parseMemberId(value: unknown): number {
-  if (!Number.isSafeInteger(value) || (value as number) < 1) throw invalidRequestError('member must be a positive integer');
+  if (!Number.isSafeInteger(value) || (value as number) < 1)
+    throw invalidRequestError('member must be a positive integer');
   return value as number;
 }
 
 function requireObject(value: unknown, what: string): Record<string, unknown> {
-  if (typeof value !== 'object' || value === null || Array.isArray(value)) throw invalidRequestError(`${what} must be an object`);
+  if (typeof value !== 'object' || value === null || Array.isArray(value))
+    throw invalidRequestError(`${what} must be an object`);
   return value as Record<string, unknown>;
 }
 

@@ -40,13 +40,13 @@ export type ReplacedHost = Pick<
 /** The error with which a self-replacing member stops. */
 export class ReplacementStop extends PolderError {
   /** Whether the next start continues the replacement. */
-  continues: boolean;
+  shouldRestart: boolean;
   /** What happened, for the log. Unlike `message`, it contains no instructions for the operator. */
   readonly summary: string;
 
   constructor(cause: PolderError, continues: boolean, summary = `This member stopped with ${cause.code}`) {
     super(cause.code, cause.message, { cause: cause.cause });
-    this.continues = continues;
+    this.shouldRestart = continues;
     this.summary = summary;
   }
 }
@@ -81,7 +81,7 @@ export function checkReplacementOptions(options: HostOptions): void {
  * null if it stopped for another reason.
  */
 export function optionsToRejoin<Options extends Settings>(options: Options, error: unknown): Options | null {
-  if (!(error instanceof ReplacementStop && error.continues)) return null;
+  if (!(error instanceof ReplacementStop && error.shouldRestart)) return null;
   // The member had a cluster, so it must not treat the empty directory as a first start.
   return error.code === 'DirectoryLost' ? { ...options, replace: true } : options;
 }
@@ -146,7 +146,7 @@ export class SelfReplacement {
    * the log: if several such members left together, the quorum would be lost. Returns whether this call started the
    * request.
    */
-  applyWhileRunning(damage: PolderError): boolean {
+  requestWhileRunning(damage: PolderError): boolean {
     if (!this.#isEnabled || this.#failure !== null || this.isApplicant) return false;
     if (this.#successorState !== 'durable') {
       if (this.#successorState === 'none') void this.#recordSuccessor();
@@ -192,7 +192,7 @@ export class SelfReplacement {
 
   #onAdmitted(number: number): void {
     if (this.#failure !== null) return;
-    this.#disk.recordNumber(number);
+    this.#disk.recordMemberId(number);
     const summary = `The leader has admitted this member with the new number ${number}`;
     const cause = new PolderError('Admitted', `${summary}. Start it again to join.`);
     this.#host.onStopped(new ReplacementStop(cause, true, summary));
@@ -204,9 +204,9 @@ export class SelfReplacement {
       const why = `${this.#host.options.self.name} is member ${number} of its cluster, but with a different data directory`;
       const message = `${why}. Start it with that directory. ${REPLACE_ADVICE}`;
       this.#host.onStopped(new PolderError('DirectoryReplaced', message));
-    } else if (failure instanceof ReplacementStop && !failure.continues) {
+    } else if (failure instanceof ReplacementStop && !failure.shouldRestart) {
       this.#disk.updateIdentity({ unusable: failure.code });
-      failure.continues = true;
+      failure.shouldRestart = true;
     }
   }
 
@@ -231,7 +231,7 @@ export class SelfReplacement {
    * Waits briefly for the leader to accept or reject an empty directory, so that the caller does not get a member that
    * is about to restart.
    */
-  async untilSettled(): Promise<void> {
+  async waitForVerdict(): Promise<void> {
     this.#hasStarted = true;
     if (!this.isApplicant && !this.#isEnabled) return;
     const isSettled = (): boolean => this.#isClosed || this.#failure !== null || this.#host.status().lastIndex > 0;
@@ -241,7 +241,7 @@ export class SelfReplacement {
   async #waitForSuccessorNotice(): Promise<void> {
     this.#isClosed = true;
     const failure = this.#failure;
-    if (failure instanceof ReplacementStop) await pollUntil(() => failure.continues, SUCCESSOR_NOTICE_TIMEOUT_MS);
+    if (failure instanceof ReplacementStop) await pollUntil(() => failure.shouldRestart, SUCCESSOR_NOTICE_TIMEOUT_MS);
   }
 }
 

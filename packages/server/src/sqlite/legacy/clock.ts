@@ -23,7 +23,9 @@ export function replaceClock(database: DatabaseSync): (atMs: number, entry: numb
   let [now, seed, randomCount] = ['', 0, 0];
   const call = (name: string, ...values: unknown[]): string => {
     const placeholders = values.map(() => '?').join(', ');
-    return referenceDatabase.prepare(`select ${name}(${placeholders}) as value`).get(...(values as string[]))?.['value'] as string;
+    return referenceDatabase.prepare(`select ${name}(${placeholders}) as value`).get(...(values as string[]))?.[
+      'value'
+    ] as string;
   };
   const options = { varargs: true, deterministic: true };
   for (const [name, timeIndex] of Object.entries(TIME_ARGUMENT_INDEX)) {

@@ -28,7 +28,7 @@ export async function retireLegacyDatabase(member: SqliteMember, machine: Sqlite
       new PolderError('StateDiverged', `${what}. ${report} lists the rows, and ${kept} has the old data.`),
     );
   }
-  await member.until(() => !machine.isUsable || (machine.isFirstBatchDurable && !legacy.isRetained), member.closed);
+  await member.waitUntil(() => !machine.isUsable || (machine.isFirstBatchDurable && !legacy.isRetained), member.closed);
   if (!machine.isUsable) return;
   machine.legacy = null;
   legacy.close();

@@ -82,7 +82,7 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
   }
 
   /** The legacy database if it has not been converted yet, otherwise null. */
-  get unconverted(): LegacyDatabase | null {
+  get unconvertedDatabase(): LegacyDatabase | null {
     return this.batches.sequence === 0 ? this.legacy : null;
   }
 
@@ -93,17 +93,17 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
 
   /** The read connection. It sees the data as of the last `commit`. */
   get reader(): Reader {
-    return this.unconverted?.reader ?? defined(this.#components.reader, 'the database is open');
+    return this.unconvertedDatabase?.reader ?? defined(this.#components.reader, 'the database is open');
   }
 
   /** The path of the file that currently holds the data. */
   get path(): string {
-    return this.unconverted?.path ?? this.replica.path;
+    return this.unconvertedDatabase?.path ?? this.replica.path;
   }
 
   /** Returns the digest with which a migration was recorded, or null if it has not run. */
   findMigration(name: string): string | null {
-    const legacy = this.unconverted;
+    const legacy = this.unconvertedDatabase;
     return legacy === null ? findMigration(this.reader.database, name) : legacy.findMigration(name);
   }
 
@@ -142,7 +142,9 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
   #openReader(path: string): number {
     try {
       this.#components.reader = new Reader(path);
-      return readSequence(this.#components.reader.database) ?? this.replica.fail('its table polder_state has no valid row');
+      return (
+        readSequence(this.#components.reader.database) ?? this.replica.fail('its table polder_state has no valid row')
+      );
     } catch (cause) {
       // If the schema's SQL text is corrupted, SQLite reports a generic error.
       if (isCorruption(cause) || getSqliteCode(cause) === SQLITE.error)
@@ -235,7 +237,7 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
   *copy(): Generator<Uint8Array> {
     // Use the old format, which members of version 0 understand.
     if (this.legacy !== null && !this.#usesPages) return yield* this.legacy.copy();
-    const [legacy, spool] = [this.unconverted, this.#committedSpool];
+    const [legacy, spool] = [this.unconvertedDatabase, this.#committedSpool];
     const snapshot = this.replica.snapshot();
     let spoolFile: number | null = null;
     try {

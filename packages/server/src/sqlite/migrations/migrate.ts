@@ -43,7 +43,7 @@ function createRewrite(migrations: readonly PlannedMigration[], source: Migratio
     name: source?.name ?? '',
     isDone: (machine) => migrations.every((migration) => findDigest(machine, migration) !== null),
     records: migrations.map(({ name, digest }) => ({ name, digest })),
-    change: async (run, { shadow, replica }) => {
+    applyChanges: async (run, { shadow, replica }) => {
       await run({ type: 'beginMigration', shadowPath: shadow.path });
       if (source === null) return;
       try {
@@ -95,7 +95,7 @@ export const VACUUM: Rewrite = {
   name: '',
   isDone: () => false,
   records: [],
-  change: async (run, { shadow }) => {
+  applyChanges: async (run, { shadow }) => {
     await run({ type: 'beginMigration', shadowPath: shadow.path });
     await run({ type: 'exec', statements: ['vacuum'] });
   },
@@ -104,10 +104,10 @@ export const VACUUM: Rewrite = {
 /** Converts this member's legacy database, and replicates it as the first batch. */
 export const CONVERSION: Rewrite = {
   name: '',
-  isDone: (machine) => machine.unconverted === null,
-  converts: true,
+  isDone: (machine) => machine.unconvertedDatabase === null,
+  isConversion: true,
   records: [],
-  change: async (run, { path, shadow }) => {
+  applyChanges: async (run, { path, shadow }) => {
     await run({ type: 'convert', oldPath: path, shadowPath: shadow.path });
     await run({ type: 'beginMigration', shadowPath: shadow.path });
   },

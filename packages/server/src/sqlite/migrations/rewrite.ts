@@ -31,10 +31,10 @@ export interface Rewrite {
    */
   readonly isDone: (machine: SqliteMachine) => boolean;
   /** True only for the conversion, the one rewrite that may run on an unconverted database. */
-  readonly converts?: boolean;
+  readonly isConversion?: boolean;
   readonly records: readonly MigrationRecord[];
   /** Makes the changes. It must run the `beginMigration` job, and may run other jobs after it. */
-  readonly change: (run: RunJob, machine: SqliteMachine) => Promise<void>;
+  readonly applyChanges: (run: RunJob, machine: SqliteMachine) => Promise<void>;
 }
 
 export interface RewriterOptions extends CallOptions {
@@ -93,7 +93,7 @@ export class Rewriter {
   }
 
   /**
-   * Performs a rewrite, retrying after conflicts and transient errors. Throws the errors of `change`, `Timeout`,
+   * Performs a rewrite, retrying after conflicts and transient errors. Throws the errors of `applyChanges`, `Timeout`,
    * `Aborted` and `Stopped`.
    */
   async perform(rewrite: Rewrite): Promise<void> {
@@ -101,10 +101,12 @@ export class Rewriter {
     this.#mayBeApplied = false;
     this.#progress = { name: rewrite.name, stage: 'waiting', startedMs: performance.now(), bytes: () => 0 };
     const isReady = (): boolean =>
-      rewrite.converts === true ? member.writableMachine !== null : member.writableMachine?.unconverted === null;
+      rewrite.isConversion === true
+        ? member.writableMachine !== null
+        : member.writableMachine?.unconvertedDatabase === null;
     const attempt = async (): Promise<boolean> => {
       this.#enterStage('waiting', () => 0);
-      await member.until(isReady, this.#signal);
+      await member.waitUntil(isReady, this.#signal);
       return this.#lock.hold(this.#signal, () => this.#attempt(rewrite));
     };
     for (let isDone = false; !isDone; ) isDone = await this.#withRetries(attempt);
@@ -124,7 +126,7 @@ export class Rewriter {
   }
 
   /** Tries the rewrite once. Returns false if another batch was applied first. */
-  async #attempt({ isDone, change, records }: Rewrite): Promise<boolean> {
+  async #attempt({ isDone, applyChanges, records }: Rewrite): Promise<boolean> {
     const [member, signal] = [this.#member, this.#signal];
     if (await member.whenCurrent(isDone, this.#callOptions)) return true;
     const machine = member.writableMachine;
@@ -138,10 +140,13 @@ export class Rewriter {
       await shadow.lend();
       if (batches.sequence !== base || isDone(member.publish())) return false;
       const sizeBefore = fileSize(shadow.path);
-      this.#enterStage('running', () => Math.max(0, fileSize(shadow.path) - sizeBefore) + fileSize(`${shadow.path}-wal`));
-      await untilAborted(change(run, machine), signal);
+      this.#enterStage(
+        'running',
+        () => Math.max(0, fileSize(shadow.path) - sizeBefore) + fileSize(`${shadow.path}-wal`),
+      );
+      await untilAborted(applyChanges(run, machine), signal);
       await run({ type: 'endMigration', records, sequence: base + 1 });
-      const changes = await shadow.changesOfBorrower();
+      const changes = await shadow.findBorrowerChanges();
       const onPart = (pageBytes: number): void => this.#enterStage('replicating', () => pageBytes);
       const onLastPart = (): void => {
         this.#mayBeApplied = true;

@@ -335,7 +335,7 @@ describe('migrate', () => {
     expect(await readLog(orms[1])).toEqual([10, 30, 20, 40]);
   });
 
-  it("continues where Drizzle’s migrator stopped, and that migrator can continue from a backup", async () => {
+  it('continues where Drizzle’s migrator stopped, and that migrator can continue from a backup', async () => {
     const [before, after] = [join(temporaryDirectory(), 'before.db'), join(temporaryDirectory(), 'after.db')];
     await migratePlain(before, writeFolder(10, 20));
     const orms = await startMembers((db) => drizzle(db, CONFIG), before);

@@ -265,7 +265,7 @@ describe('migrate', () => {
     expect(await readNames(orms[2])).toEqual(['a', 'b', 'c']);
   });
 
-  it("continues where Kysely’s migrator stopped, and that migrator can continue from a backup", async () => {
+  it('continues where Kysely’s migrator stopped, and that migrator can continue from a backup', async () => {
     const [before, after] = [join(temporaryDirectory(), 'before.db'), join(temporaryDirectory(), 'after.db')];
     await migratePlain(before, createProvider('a', 'b'));
     const orms = await startMembers((db) => kysely<Tables>(db, CONFIG), before);

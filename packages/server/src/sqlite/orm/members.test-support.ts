@@ -10,7 +10,10 @@ const MEMBERS = ['a', 'b', 'c'].map((name, index) => ({ name, id: index + 1 }));
 export type Triple<Each> = [Each, Each, Each];
 
 /** Starts three members, empty or restored from `file`, and returns the result of `connect` for each. */
-export async function startMembers<Each>(connect: (db: ReplicatedSqlite) => Each, file?: string): Promise<Triple<Each>> {
+export async function startMembers<Each>(
+  connect: (db: ReplicatedSqlite) => Each,
+  file?: string,
+): Promise<Triple<Each>> {
   const [directory, network] = [temporaryDirectory(), new LocalNetwork()];
   const starting = MEMBERS.map(async ({ name }) => {
     const dataDirectory = join(directory, name);

@@ -58,9 +58,9 @@ export class Replica {
 
   async #scan(): Promise<void> {
     const { pageCount } = this.#file;
-    for (let first = 1; first <= pageCount; first += this.slicePages) {
+    for (let first = 1; first <= pageCount; first += this.pagesPerSlice) {
       if (first > 1) await yieldToEventLoop();
-      const count = Math.min(this.slicePages, pageCount - first + 1);
+      const count = Math.min(this.pagesPerSlice, pageCount - first + 1);
       const pages = this.#split(first, this.#file.read(first, count));
       const checksums = new Map(pages.map(([pageNumber, page]) => [pageNumber, checksumPage(pageNumber, page)]));
       this.checksums.update(checksums, first + count - 1);
@@ -76,7 +76,7 @@ export class Replica {
   }
 
   /** Number of pages that a scan should handle at a time. */
-  get slicePages(): number {
+  get pagesPerSlice(): number {
     return SLICE_BYTES / this.pageSize;
   }
 
@@ -89,13 +89,13 @@ export class Replica {
   /** Publishes pending commits, and returns the slice of pages that starts at `first`. Throws `CorruptStore`. */
   readSlice(first: number): NumberedPage[] {
     this.publish();
-    const count = Math.max(0, Math.min(this.slicePages, this.pageCount - first + 1));
+    const count = Math.max(0, Math.min(this.pagesPerSlice, this.pageCount - first + 1));
     return this.#split(first, this.#readVerified(this.#file.read, this.checksums, first, count));
   }
 
   /** Verifies all pages. `onSlice` may throw to abort. Throws `CorruptStore`. */
   async verify(onSlice: () => void): Promise<void> {
-    for (let first = 1; first <= this.pageCount; first += this.slicePages) {
+    for (let first = 1; first <= this.pageCount; first += this.pagesPerSlice) {
       onSlice();
       this.readSlice(first);
       await yieldToEventLoop();
@@ -188,13 +188,13 @@ export class Replica {
 
   snapshot(): ReplicaSnapshot {
     this.publish();
-    const [read, checksums, { slicePages }] = [this.#file.snapshot(), this.checksums.clone(), this];
+    const [read, checksums, { pagesPerSlice }] = [this.#file.snapshot(), this.checksums.clone(), this];
     const readSlice = (first: number): Buffer =>
-      this.#readVerified(read, checksums, first, Math.min(slicePages, checksums.pageCount - first + 1));
+      this.#readVerified(read, checksums, first, Math.min(pagesPerSlice, checksums.pageCount - first + 1));
     this.#openSnapshots++;
     return {
       *slices() {
-        for (let first = 1; first <= checksums.pageCount; first += slicePages) yield readSlice(first);
+        for (let first = 1; first <= checksums.pageCount; first += pagesPerSlice) yield readSlice(first);
       },
       close: () => void this.#openSnapshots--,
     };

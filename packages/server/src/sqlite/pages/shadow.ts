@@ -70,7 +70,7 @@ export class Shadow {
   }
 
   /** Makes the next `catchUp` compare all pages. */
-  distrust(): void {
+  markUnverified(): void {
     this.#isVerified = false;
   }
 
@@ -106,7 +106,7 @@ export class Shadow {
    * they only read.
    */
   #detectForeignWrites(): void {
-    if (this.#updateModifiedTime()) this.distrust();
+    if (this.#updateModifiedTime()) this.markUnverified();
   }
 
   /**
@@ -122,7 +122,7 @@ export class Shadow {
 
   /** Whether `catchUp` has so much to do that it should run now rather than before the next write. */
   get isFarBehind(): boolean {
-    return !this.#isVerified || this.#stalePages.size > this.#replica.slicePages;
+    return !this.#isVerified || this.#stalePages.size > this.#replica.pagesPerSlice;
   }
 
   /** Disconnects, and makes the file equal to the replica. Returns the number of pages that differed unexpectedly. */
@@ -130,7 +130,7 @@ export class Shadow {
     this.disconnect();
     this.#detectForeignWrites();
     let differingPages = 0;
-    for (let first = 1; !this.#isVerified && first <= this.#replica.pageCount; first += this.#replica.slicePages) {
+    for (let first = 1; !this.#isVerified && first <= this.#replica.pageCount; first += this.#replica.pagesPerSlice) {
       const found = this.#findDifferences(this.#replica.readSlice(first));
       differingPages += found.filter((pageNumber) => !this.#stalePages.has(pageNumber)).length;
       this.markStale(found);
@@ -153,10 +153,10 @@ export class Shadow {
   /** Copies a bounded number of stale pages from the replica. Returns whether none are left. */
   #copyStalePages(): boolean {
     this.#assertOpen();
-    const { pageSize, pageCount, slicePages } = this.#replica;
+    const { pageSize, pageCount, pagesPerSlice } = this.#replica;
     let copied = 0;
     for (const pageNumber of this.#stalePages) {
-      if (copied++ === 4 * slicePages) return false;
+      if (copied++ === 4 * pagesPerSlice) return false;
       if (pageNumber <= pageCount) writeAt(this.#file, this.#replica.readPage(pageNumber), (pageNumber - 1) * pageSize);
       this.#stalePages.delete(pageNumber);
     }
@@ -248,18 +248,18 @@ export class Shadow {
 
   /** Verifies the whole file, and hands it over to a child process (the borrower) until `takeBack`. */
   async lend(): Promise<void> {
-    this.distrust();
+    this.markUnverified();
     await this.catchUp();
     this.#isLent = true;
   }
 
   /** Compares the whole file with the replica. The borrower must have closed it. */
-  async changesOfBorrower(): Promise<PageChanges> {
+  async findBorrowerChanges(): Promise<PageChanges> {
     this.#assertOpen();
-    const { pageSize, slicePages } = this.#replica;
+    const { pageSize, pagesPerSlice } = this.#replica;
     const pageCount = Math.floor(fstatSync(this.#file).size / pageSize);
     const changed: number[] = [];
-    for (let first = 1; first <= Math.min(pageCount, this.#replica.pageCount); first += slicePages) {
+    for (let first = 1; first <= Math.min(pageCount, this.#replica.pageCount); first += pagesPerSlice) {
       changed.push(...this.#findDifferences(this.#replica.readSlice(first)));
       await yieldToEventLoop();
     }
@@ -273,7 +273,7 @@ export class Shadow {
   takeBack(isReplicated: boolean): void {
     this.#isLent = false;
     this.#updateModifiedTime();
-    if (!isReplicated) this.distrust();
+    if (!isReplicated) this.markUnverified();
     if (!this.#isClosed) this.#removeJournals();
   }
 

@@ -97,7 +97,8 @@ export class Scope {
       run: (...values) => this.#runInScope(() => statement.run(...(values as []))),
       columns: () => this.#runInScope(() => requireColumnSupport(statement).columns()),
       // Compile a separate statement, because another use of the cached one would reset the iterator.
-      iterate: (...values) => this.#runInScope(() => this.#iterate(this.#connection.compile(text, options), values as [])),
+      iterate: (...values) =>
+        this.#runInScope(() => this.#iterate(this.#connection.compile(text, options), values as [])),
     };
   }
 

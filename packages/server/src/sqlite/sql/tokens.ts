@@ -49,7 +49,8 @@ export function isSelect(text: string): boolean {
   let [depth, previous] = [0, ''];
   for (const { value, isQuoted } of tokenize(text)) {
     if (isQuoted) continue;
-    if (depth === 0 && previous === ')' && (READ_VERBS.has(value) || WRITE_VERBS.has(value))) return READ_VERBS.has(value);
+    if (depth === 0 && previous === ')' && (READ_VERBS.has(value) || WRITE_VERBS.has(value)))
+      return READ_VERBS.has(value);
     depth += Number(value === '(') - Number(value === ')');
     previous = value;
   }

@@ -157,7 +157,8 @@ it(`no acknowledged transaction is lost or duplicated across ${FAULTS} faults`, 
       for (const { process } of victims) process.child.kill('SIGCONT');
     } else {
       await Promise.all(victims.map(({ process }) => process.kill()));
-      if (type === 'powerLoss') for (const { options } of victims) losePower(options.dataDirectory, damageRandom, losses);
+      if (type === 'powerLoss')
+        for (const { options } of victims) losePower(options.dataDirectory, damageRandom, losses);
       if (count === 1) await sleep(random.below(300));
       for (const victim of victims) victim.restart();
     }

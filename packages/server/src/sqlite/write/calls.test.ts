@@ -5,7 +5,7 @@ import { PendingTransactions } from './calls.ts';
 
 async function startCall() {
   const sent = Promise.withResolvers<Call>();
-  const calls = new PendingTransactions({ member: 1, boot: async () => 2, send: sent.resolve, contains: () => true });
+  const calls = new PendingTransactions({ member: 1, boot: async () => 2, send: sent.resolve, hasOutcome: () => true });
   const result = calls.call('book', [], {});
   const { id } = await sent.promise;
   await nextTick();

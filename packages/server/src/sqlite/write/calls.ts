@@ -32,7 +32,7 @@ export interface PendingTransactionsOptions {
   readonly boot: () => Promise<number>;
   readonly send: (call: Call) => void;
   /** Whether a call has an outcome, as far as this member knows. */
-  readonly contains: (id: CallId) => boolean;
+  readonly hasOutcome: (id: CallId) => boolean;
 }
 
 interface PendingCall {
@@ -114,7 +114,7 @@ export class PendingTransactions {
   retry(): void {
     if (this.#incarnation === 0) return;
     for (const [sequence, waiting] of this.#pendingCalls) {
-      if (waiting.call === null || !this.#options.contains(waiting.call.id)) this.#send(sequence, waiting);
+      if (waiting.call === null || !this.#options.hasOutcome(waiting.call.id)) this.#send(sequence, waiting);
       else waiting.reject(resultLostError('this member was too far behind'));
     }
   }

@@ -74,7 +74,7 @@ export class BatchExecutor {
     const member = this.#member;
     while (this.#queuedCalls.size > 0 && !member.closed.aborted) {
       const machine = member.writableMachine;
-      const isReady = machine !== null && machine.unconverted === null;
+      const isReady = machine !== null && machine.unconvertedDatabase === null;
       const hasProgressed =
         isReady && (await this.#lock.hold(member.closed, () => this.#runBatch(machine)).catch(() => false));
       if (!hasProgressed) await sleep(RETRY_MS);
@@ -103,7 +103,7 @@ export class BatchExecutor {
       return true;
     } catch (error) {
       if (!(error instanceof OperationError) && machine.isUsable && !member.closed.aborted) {
-        shadow.distrust();
+        shadow.markUnverified();
         this.#onFailure(error);
       }
       shadow.disconnect();
@@ -143,7 +143,7 @@ export class BatchExecutor {
       return { machine, base, changes: noChanges, outcomes: [outcome] };
     };
     if (runner.hasStorageError) {
-      shadow.distrust();
+      shadow.markUnverified();
       return (await shadow.catchUp()) > 0 ? null : failSingleCall(last);
     }
     const changedBytes = shadow.changes().pageNumbers.length * replica.pageSize;

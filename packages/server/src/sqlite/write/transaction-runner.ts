@@ -119,7 +119,11 @@ export class TransactionRunner {
     const table = [...tokenize(invalidText)].find(({ value }) => this.#endedTemporaryTables.has(value));
     if (table === undefined) return error;
     const explanation = `A temporary table such as ${table.value} ends with the transaction that created it`;
-    return { ...fields, code: 'StatementRefused', message: `${fields.message}. ${explanation}. Use a permanent table.` };
+    return {
+      ...fields,
+      code: 'StatementRefused',
+      message: `${fields.message}. ${explanation}. Use a permanent table.`,
+    };
   }
 
   /**

@@ -15,7 +15,11 @@ const runSql = (text: string) => (sql: Sql) => sql.exec(text);
 async function start() {
   const db = await startSingleMember();
   await db.migrate(SCHEMA);
-  return { db, add: db.transaction('add', add), readTexts: () => queryColumn(db, 'select text from notes order by id') };
+  return {
+    db,
+    add: db.transaction('add', add),
+    readTexts: () => queryColumn(db, 'select text from notes order by id'),
+  };
 }
 
 describe('a transaction that fails changes nothing, and does not affect the rest of its batch', () => {

@@ -52,7 +52,7 @@ export class WriteRouter {
     this.calls = new PendingTransactions({
       member: member.id,
       boot: async () => (await member.replicated.proposeAt(BEGIN_COMMAND)).index,
-      contains: ({ member: caller, boot, sequence }) =>
+      hasOutcome: ({ member: caller, boot, sequence }) =>
         member.machine?.batches.calls.contains(caller, boot, sequence) ?? false,
       // Do not send while the database is under repair, because this member would miss the outcome.
       send: (call) => void (member.machine !== null && this.#sendToLeader({ type: 'Call', call })),

@@ -21,7 +21,7 @@ async function makeBackup(snapshot: Uint8Array): Promise<Buffer> {
   };
   const backup = new Backup({ read: readBackupBytes, close: () => undefined });
   const pieces: Uint8Array[] = [];
-  while (!backup.isWhole) pieces.push(await backup.read());
+  while (!backup.isComplete) pieces.push(await backup.read());
   expect(await backup.read()).toHaveLength(0);
   return Buffer.concat(pieces);
 }

@@ -35,7 +35,7 @@ export class Backup {
   readonly #hash = createHash('sha256');
   #snapshotBytes = 0;
   /** Whether the whole backup has been read. */
-  isWhole = false;
+  isComplete = false;
   #isClosed = false;
 
   constructor(snapshot: Pick<SnapshotEncoder, 'read' | 'close'>) {
@@ -48,12 +48,12 @@ export class Backup {
    */
   async read(): Promise<Uint8Array> {
     await yieldToEventLoop();
-    if (this.isWhole || this.#isClosed) return EMPTY_BYTES;
+    if (this.isComplete || this.#isClosed) return EMPTY_BYTES;
     const piece = this.#snapshot.read(CHUNK_BYTES);
     this.#snapshotBytes += piece.length;
     this.#hash.update(piece);
     if (piece.length > 0) return piece;
-    this.isWhole = true;
+    this.isComplete = true;
     return this.#encodeTrailer();
   }
 

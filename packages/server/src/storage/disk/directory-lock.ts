@@ -21,7 +21,7 @@ export class DirectoryLock {
   }
 
   /** Acquires the lock. Throws `DirectoryLocked` or a file system error. */
-  static async take(directory: string, fileSystem: FileSystem): Promise<DirectoryLock> {
+  static async acquire(directory: string, fileSystem: FileSystem): Promise<DirectoryLock> {
     const lock = fileSystem.locksFiles ? lockFile : lockWithSockets;
     return new DirectoryLock(await lock(directory, fileSystem));
   }

@@ -119,25 +119,25 @@ class WatchedFileSystem implements FileSystem {
   readonly events: string[] = [];
   syncError: Error | null = null;
   /** Number of log writes that succeed before the disk is full. */
-  room = Number.POSITIVE_INFINITY;
+  writesUntilFull = Number.POSITIVE_INFINITY;
   onFull: () => void = () => {};
   onSynced: () => void = () => {};
   holdSync: Promise<void> = Promise.resolve();
   /** Maximum bytes that one `writeNow` call writes. With 0, files do not have that method. */
-  writesNow = 0;
+  maxWriteNowBytes = 0;
 
   async open(path: string, mode: Parameters<FileSystem['open']>[1]): Promise<OpenFile> {
     const file = await realFileSystem.open(path, mode);
     const name = path.slice(path.lastIndexOf('/') + 1);
     const writeNow = (bytes: Uint8Array): number => {
-      const written = file.writeNow?.(bytes.subarray(0, this.writesNow)) ?? 0;
+      const written = file.writeNow?.(bytes.subarray(0, this.maxWriteNowBytes)) ?? 0;
       this.events.push(`written now ${name}`);
       return written;
     };
     return {
-      ...(this.writesNow === 0 ? {} : { writeNow }),
+      ...(this.maxWriteNowBytes === 0 ? {} : { writeNow }),
       write: async (bytes, offset, length) => {
-        if (name === 'log' && this.room-- <= 0) {
+        if (name === 'log' && this.writesUntilFull-- <= 0) {
           this.onFull();
           throw Object.assign(new Error('no space left on device'), { code: 'ENOSPC' });
         }
@@ -206,7 +206,7 @@ test('a sync completes only after an fdatasync that started after all bytes were
 
 test('an append to an open file and its sync start synchronously', async () => {
   const fileSystem = new WatchedFileSystem();
-  fileSystem.writesNow = 100;
+  fileSystem.maxWriteNowBytes = 100;
   const disk = await openDisk(undefined, fileSystem);
   let onResult = (): void => {};
   disk.onComplete((token) => token === 2 && onResult());
@@ -226,7 +226,7 @@ test('an append to an open file and its sync start synchronously', async () => {
 
 test('a partially written append is completed before its sync', async () => {
   const fileSystem = new WatchedFileSystem();
-  fileSystem.writesNow = 4;
+  fileSystem.maxWriteNowBytes = 4;
   const disk = await openDisk(undefined, fileSystem);
   const results = await run(disk, [append('log', 'x')]);
   expect(results).toEqual([[0, { type: 'done' }]]);
@@ -274,9 +274,9 @@ test('with waitWhenFull, an append waits for space, resumes where it stopped, an
   const fileSystem = new WatchedFileSystem();
   const disk = await openDisk(undefined, fileSystem);
   disk.waitWhenFull();
-  fileSystem.room = 1;
+  fileSystem.writesUntilFull = 1;
   fileSystem.onFull = () => {
-    fileSystem.room = 2;
+    fileSystem.writesUntilFull = 2;
     fileSystem.onFull = () => {};
   };
   const results: DiskResult[] = [];
@@ -317,7 +317,7 @@ test('the identity lasts as long as the directory, and an emptied directory gets
 test('the directory records its member’s id permanently', async () => {
   const path = join(root, 'data');
   for (const number of [3, 4]) {
-    (await openDisk(path)).recordNumber(number);
+    (await openDisk(path)).recordMemberId(number);
     writeFileSync(join(path, 'log-1.wal'), '');
     await disks.pop()?.close();
   }

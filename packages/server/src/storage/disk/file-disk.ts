@@ -6,7 +6,7 @@ import { dirname, join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { assert, type Disk, type DiskOperation, type DiskResult, PolderError } from '@polder/core';
 import { DirectoryLock, LOCK_FILE } from './directory-lock.ts';
-import { DirectoryWatch, type DirectoryLoss } from './directory-watch.ts';
+import { type DirectoryLoss, DirectoryWatch } from './directory-watch.ts';
 import { type FileSystem, type OpenFile, protectFiles, realFileSystem } from './file-system.ts';
 import {
   IDENTITY_FILE,
@@ -37,15 +37,15 @@ interface Handle {
   /**
    * Whether bytes were written since the last sync. The kernel reports a failed writeback only through this descriptor.
    */
-  dirty: boolean;
+  isDirty: boolean;
 }
 
 /** An append into which later syncs can be coalesced. */
 interface CoalescableAppend {
-  readonly syncs: number[];
+  readonly syncTokens: number[];
   readonly isWritten: boolean;
   /** The result of the coalesced sync, or null if it has not started. */
-  synced: Promise<DiskResult> | null;
+  syncResult: Promise<DiskResult> | null;
 }
 
 /** Operations that must finish first. */
@@ -113,7 +113,7 @@ export class FileDisk implements Disk {
     try {
       const firstCreated = await fileSystem.mkdir(directory);
       if (firstCreated !== undefined) await syncParents(firstCreated, directory, fileSystem);
-      lock = await DirectoryLock.take(directory, fileSystem);
+      lock = await DirectoryLock.acquire(directory, fileSystem);
       await protectFiles(directory);
       const identity = await readOrMakeIdentity(directory, options, fileSystem);
       const directoryFile = await fileSystem.open(directory, 'directory');
@@ -125,7 +125,7 @@ export class FileDisk implements Disk {
   }
 
   /** Records the member's id, unless the directory already has one. */
-  recordNumber(number: number): void {
+  recordMemberId(number: number): void {
     if (this.identity.number === undefined) this.updateIdentity({ number });
   }
 
@@ -213,8 +213,8 @@ export class FileDisk implements Disk {
   #coalesceSync(token: number, file: string): boolean {
     const coalescable = this.#coalescableAppends.get(file);
     if (coalescable === undefined) return false;
-    coalescable.syncs.push(token);
-    if (coalescable.isWritten) coalescable.synced ??= this.#runOrFail({ type: 'sync', file });
+    coalescable.syncTokens.push(token);
+    if (coalescable.isWritten) coalescable.syncResult ??= this.#runOrFail({ type: 'sync', file });
     return true;
   }
 
@@ -224,9 +224,10 @@ export class FileDisk implements Disk {
    */
   #writeNow(predecessors: Predecessors, { file, bytes }: Append): number {
     const handle = this.#handles.get(file);
-    const isIdle = predecessors.every((each) => each === undefined) && !this.#failedFiles.has(file) && this.#loss === null;
+    const isIdle =
+      predecessors.every((each) => each === undefined) && !this.#failedFiles.has(file) && this.#loss === null;
     if (!isIdle || handle?.file.writeNow === undefined) return 0;
-    handle.dirty = true;
+    handle.isDirty = true;
     try {
       return handle.file.writeNow(bytes);
     } catch {
@@ -257,16 +258,16 @@ export class FileDisk implements Disk {
     const written = this.#writeNow(predecessors, operation);
     // An empty append must still create the file.
     const isWritten = written > 0 && written === bytes.length;
-    const coalescable: CoalescableAppend = { syncs: [], isWritten, synced: null };
+    const coalescable: CoalescableAppend = { syncTokens: [], isWritten, syncResult: null };
     this.#coalescableAppends.set(file, coalescable);
     await Promise.all(predecessors);
     if (this.#coalescableAppends.get(file) === coalescable) this.#coalescableAppends.delete(file);
     const rest = { ...operation, bytes: bytes.subarray(written) };
     const result: DiskResult = isWritten ? { type: 'done' } : await this.#runOrFail(rest);
-    if (coalescable.syncs.length === 0) return this.#complete(token, result);
-    const synced = await (coalescable.synced ?? this.#runOrFail({ type: 'sync', file }));
+    if (coalescable.syncTokens.length === 0) return this.#complete(token, result);
+    const synced = await (coalescable.syncResult ?? this.#runOrFail({ type: 'sync', file }));
     this.#complete(token, result);
-    for (const each of coalescable.syncs) this.#complete(each, synced);
+    for (const each of coalescable.syncTokens) this.#complete(each, synced);
   }
 
   #complete(token: number, result: DiskResult): void {
@@ -311,7 +312,7 @@ export class FileDisk implements Disk {
         return { type: 'size', sizeBytes: (await (await this.#open(operation.file, 'existing')).file.stat()).size };
       case 'truncate': {
         const handle = await this.#open(operation.file, 'existing');
-        handle.dirty = true;
+        handle.isDirty = true;
         await handle.file.truncate(operation.length);
         return { type: 'done' };
       }
@@ -332,7 +333,7 @@ export class FileDisk implements Disk {
 
   async #append(name: string, bytes: Uint8Array): Promise<DiskResult> {
     const handle = await this.#open(name, 'append');
-    handle.dirty = true;
+    handle.isDirty = true;
     let offset = 0;
     while (offset < bytes.length) {
       try {
@@ -359,7 +360,7 @@ export class FileDisk implements Disk {
   async #sync(name: string): Promise<DiskResult> {
     const handle = this.#handles.get(name) ?? (await this.#open(name, 'existing'));
     await handle.file.datasync();
-    handle.dirty = false;
+    handle.isDirty = false;
     return { type: 'done' };
   }
 
@@ -398,7 +399,7 @@ export class FileDisk implements Disk {
       this.#handles.set(name, cached);
       return cached;
     }
-    const handle: Handle = { file: await this.#fileSystem.open(this.#path(name), mode), dirty: false };
+    const handle: Handle = { file: await this.#fileSystem.open(this.#path(name), mode), isDirty: false };
     assert(!this.#handles.has(name), 'operations on one file are serialized');
     this.#handles.set(name, handle);
     this.#watch.track(name);
@@ -410,7 +411,7 @@ export class FileDisk implements Disk {
     if (this.#handles.size <= MAX_OPEN_FILES) return;
     for (const [name, handle] of this.#handles) {
       // Keep descriptors that have unsynced writes or may be used by an operation in progress.
-      if (name === except || handle.dirty || this.#tails.has(name)) continue;
+      if (name === except || handle.isDirty || this.#tails.has(name)) continue;
       await this.#closeHandle(name);
       return;
     }

@@ -94,7 +94,8 @@ async function checkLogSegments(path: string, storedIdentity: Identity, fileSyst
 }
 
 function checkOwner(path: string, storedIdentity: Identity, owner: Owner): void {
-  if (storedIdentity.formatVersion !== FORMAT_VERSION) throw unknownFormatError(path, storedIdentity.formatVersion, FORMAT_VERSION);
+  if (storedIdentity.formatVersion !== FORMAT_VERSION)
+    throw unknownFormatError(path, storedIdentity.formatVersion, FORMAT_VERSION);
   if (storedIdentity.cluster !== owner.cluster || storedIdentity.member !== owner.member) {
     throw new PolderError(
       'WrongDirectory',

@@ -52,7 +52,7 @@ test('the identity is never written into a directory that has replaced the open 
   const { path, disk } = await openWithLog();
   renameSync(path, `${path}.old`);
   mkdirSync(path);
-  disk.recordNumber(4);
+  disk.recordMemberId(4);
   await disk.close();
   expect(readdirSync(path)).toEqual([]);
 });
@@ -75,7 +75,7 @@ test.each([
   ['CorruptIdentity', ['identity.json']],
 ])('a member’s directory is rejected with %s if it lacks %s', async (code, files) => {
   const { path, disk } = await openWithLog();
-  disk.recordNumber(1);
+  disk.recordMemberId(1);
   await disk.close();
   for (const file of files) rmSync(join(path, file));
   await expect(FileDisk.open(path, OWNER)).rejects.toMatchObject({ code });
@@ -87,7 +87,7 @@ test.each([
   ['"cluster":"test"', '"cluster":"tesu"'],
 ])('an identity with a bit flip from %s to %s counts as damaged, not foreign', async (intact, flipped) => {
   const { path, disk } = await openWithLog();
-  disk.recordNumber(1);
+  disk.recordMemberId(1);
   await disk.close();
   const file = join(path, 'identity.json');
   writeFileSync(file, readFileSync(file, 'utf8').replace(intact, flipped));

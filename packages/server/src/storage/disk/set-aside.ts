@@ -27,7 +27,7 @@ export async function isSetAsideUnfinished(directory: string, fileSystem: FileSy
  * error.
  */
 export async function setAside(directory: string, owner: Owner, fileSystem: FileSystem): Promise<string> {
-  const lock = await DirectoryLock.take(directory, fileSystem);
+  const lock = await DirectoryLock.acquire(directory, fileSystem);
   try {
     const unfinished = join(directory, UNFINISHED_FOLDER);
     await fileSystem.mkdir(unfinished);

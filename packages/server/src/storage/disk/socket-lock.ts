@@ -22,7 +22,7 @@ export interface SocketLock {
 export async function takeSocketLock(directory: string): Promise<SocketLock | null> {
   const handle = await open(directory, 'r');
   try {
-    return await new Candidate(directory, handle).take();
+    return await new Candidate(directory, handle).acquire();
   } finally {
     await handle.close();
   }
@@ -39,7 +39,7 @@ class Candidate {
     this.#address = `/proc/self/fd/${handle.fd}`;
   }
 
-  async take(): Promise<SocketLock | null> {
+  async acquire(): Promise<SocketLock | null> {
     // The socket listens before it gets its numbered name, so a numbered socket that refuses connections belongs to a
     // dead process.
     const server = await listen(join(this.#address, this.#tempName));

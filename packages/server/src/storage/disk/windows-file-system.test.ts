@@ -54,7 +54,7 @@ test('all log operations work, including replacing, truncating and removing file
   expect(read?.type === 'bytes' && text(read.bytes)).toBe('hello!?');
   expect(results.at(-1)).toEqual({ type: 'names', names: ['other'] });
   await disk.close();
-  expect([windows.refused, windows.opened.size]).toEqual([[], 0]);
+  expect([windows.rejectedCalls, windows.openFiles.size]).toEqual([[], 0]);
 });
 
 test('a directory is locked by its lock file, until its member stops', async () => {
@@ -67,10 +67,10 @@ test('a directory is locked by its lock file, until its member stops', async () 
 });
 
 test('a directory whose parent belongs to somebody else can be used', async () => {
-  windows.readOnly.add(root);
+  windows.readOnlyDirectories.add(root);
   const disk = await FileDisk.open(join(root, 'data'), { ...OWNER, fileSystem: windowsFileSystem(windows.calls) });
   await disk.close();
-  expect(windows.refused).toEqual(['EPERM open', 'EPERM fsync']);
+  expect(windows.rejectedCalls).toEqual(['EPERM open', 'EPERM fsync']);
 });
 
 test('a file is replaced or removed as soon as a virus scanner has closed it', async () => {
@@ -80,10 +80,10 @@ test('a file is replaced or removed as soon as a virus scanner has closed it', a
   for (const change of [() => rename(from, to), () => unlink(to)]) {
     const scanner = await windows.calls.open(to, 0);
     const changed = change();
-    await expect.poll(() => windows.refused.length).toBeGreaterThan(0);
+    await expect.poll(() => windows.rejectedCalls.length).toBeGreaterThan(0);
     await scanner.close();
     await changed;
-    windows.refused.length = 0;
+    windows.rejectedCalls.length = 0;
   }
   expect([existsSync(from), existsSync(to)]).toEqual([false, false]);
 });
@@ -103,5 +103,5 @@ test('a member keeps its data across restarts and snapshots', async () => {
     for (let n = start; n < values; n++) await member.put(`k${n}`, `${n}`);
     await member.close();
   }
-  expect([windows.refused, windows.opened.size]).toEqual([[], 0]);
+  expect([windows.rejectedCalls, windows.openFiles.size]).toEqual([[], 0]);
 });

@@ -31,13 +31,13 @@ export async function recordInLog(
 ): Promise<void> {
   const submit = (operation: DiskOperation): number => completions.submit(disk, operation);
   const log = new Log({ submit });
-  await completions.until(
+  await completions.runUntil(
     (token, result) => log.onDisk(token, result),
     () => log.state !== 'opening' || log.failure !== null,
     () => log.open(),
   );
   throwFailure(log);
-  await completions.until(
+  await completions.runUntil(
     (token, result) => log.onDisk(token, result),
     () => !log.busy,
     () =>
@@ -73,7 +73,7 @@ export class Completions {
     this.#receive?.(token, result);
   }
 
-  async next(begin: (token: number) => void): Promise<DiskResult> {
+  async runOne(begin: (token: number) => void): Promise<DiskResult> {
     const token = this.#nextToken++;
     return new Promise((resolve) => {
       this.#receive = (completed, result) => {
@@ -84,7 +84,7 @@ export class Completions {
   }
 
   /** Calls `begin`, and passes results to `receive` until `isDone`. */
-  async until(
+  async runUntil(
     receive: (token: number, result: DiskResult) => void,
     isDone: () => boolean,
     begin: () => void,

@@ -77,7 +77,7 @@ async function fillStore(
   { file, term, skippedRevisions }: { readonly file: string; readonly term: number; readonly skippedRevisions: number },
 ): Promise<void> {
   const runStoreOperation = async (begin: (token: number) => void): Promise<void> => {
-    const result = await completions.next(begin);
+    const result = await completions.runOne(begin);
     if (result.type === 'error') throw new PolderError(result.code, result.message);
     machine.settle('done');
   };

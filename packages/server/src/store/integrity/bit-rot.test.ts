@@ -28,7 +28,7 @@ async function startCluster(settings: Settings) {
   const directory = join(root, 'm3');
   const findFile = (pattern: RegExp): string =>
     join(directory, readdirSync(directory).find((name) => pattern.test(name)) ?? 'missing');
-  return { m1, m2, m3, start, directory, fileOf: findFile, store: () => findFile(/^store-\d+-\d+$/) };
+  return { m1, m2, m3, start, directory, findFile, store: () => findFile(/^store-\d+-\d+$/) };
 }
 
 /** Writes enough entries to trigger a snapshot. */
@@ -124,7 +124,7 @@ test('a member under repair rejects Defragment, and caches the users from its sn
 });
 
 test('a damaged log raises CORRUPT at the others, until the member is replaced', async () => {
-  const { m1, m2, m3, start, fileOf: findFile, directory } = await startCluster({});
+  const { m1, m2, m3, start, findFile, directory } = await startCluster({});
   const { header } = (await (await post(m3, 'maintenance/status')).json()) as { header: { member_id: string } };
   await m3.close();
   const log = findFile(/^log-/);

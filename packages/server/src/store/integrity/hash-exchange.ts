@@ -36,7 +36,7 @@ export interface HashExchangeOptions {
   /** Opens a view of this member's versions, or returns null if they must not be read now. */
   readonly openView: () => HashedView | null;
   /** Resolves when this member has reached a revision. */
-  readonly untilRevision: (revision: number, signal: AbortSignal) => Promise<void>;
+  readonly waitForRevision: (revision: number, signal: AbortSignal) => Promise<void>;
   readonly onRequest: (from: number) => void;
   /** Aborts when the member stops. */
   readonly signal: AbortSignal;
@@ -138,8 +138,8 @@ export class HashExchange {
   }
 
   async #hashAt(target: HashTarget): Promise<number | null> {
-    const { openView, untilRevision, signal } = this.#options;
-    await untilRevision(target.revision, AbortSignal.timeout(CATCH_UP_MS)).catch(() => undefined);
+    const { openView, waitForRevision, signal } = this.#options;
+    await waitForRevision(target.revision, AbortSignal.timeout(CATCH_UP_MS)).catch(() => undefined);
     const view = openView();
     if (view === null) return null;
     if (canHashAt(view, target)) return hashAndClose(view, target, signal);

@@ -75,7 +75,7 @@ export class IntegrityMonitor {
       openChannel: (...channel) => host.openChannel(...channel),
       isMember: (id) => host.clusterMembers.byId(id) !== undefined,
       openView: () => this.#openView(),
-      untilRevision: (revision, signal) => host.until(() => host.machine.revision() >= revision, { signal }),
+      waitForRevision: (revision, signal) => host.until(() => host.machine.revision() >= revision, { signal }),
       onRequest: (from) => {
         if (from === host.status().leader) this.#nextComparisonMs = performance.now() + COMPARE.everyMs;
       },

@@ -177,5 +177,8 @@ test('Defragment after a compaction lowers dbSize, and the data survives a resta
   await stopAll();
   const restarted = await startMember(options);
   members = [restarted];
-  expect([(await restarted.get('large'))?.value[0], (await restarted.get('after'))?.value]).toEqual([49, Uint8Array.of(0x76)]);
+  expect([(await restarted.get('large'))?.value[0], (await restarted.get('after'))?.value]).toEqual([
+    49,
+    Uint8Array.of(0x76),
+  ]);
 });

@@ -29,7 +29,7 @@ class SlowLeader {
     this.keeper = new LeaseKeeper(host, this.#lessor);
   }
 
-  committed(request: KvRequest): void {
+  commitWithoutApplying(request: KvRequest): void {
     this.#unapplied.push(request);
   }
 
@@ -45,7 +45,7 @@ class SlowLeader {
 
 it('a new lease has its whole TTL left, even if its leader applies it last', async () => {
   const leader = new SlowLeader();
-  leader.committed({ type: 'leaseGrant', id: 7n, ttlSeconds: 60 });
+  leader.commitWithoutApplying({ type: 'leaseGrant', id: 7n, ttlSeconds: 60 });
   expect(await leader.keeper.remainingSeconds(7n)).toBe(60);
   expect(await leader.keeper.remainingSeconds(8n)).toBe(0);
 });

@@ -132,7 +132,7 @@ export class Certificates {
     if (!this.#isAllowed(raw)) return 'CERT_NAME_NOT_ALLOWED';
     if (this.#revocations === null) return null;
     this.#revocations.refresh(this.#current.ca ?? '');
-    return this.#revocations.whyRejected(raw);
+    return this.#revocations.rejectionCode(raw);
   }
 
   #isAllowed(raw: Buffer): boolean {
@@ -148,7 +148,7 @@ export class Certificates {
   /** Expiry of the revocation lists as a Unix time in seconds, or null if there are none or they do not expire. */
   listsExpireSeconds(): number | null {
     this.#revocations?.refresh(this.current().ca ?? '');
-    const seconds = this.#revocations?.expiresSeconds() ?? Number.POSITIVE_INFINITY;
+    const seconds = this.#revocations?.expirySeconds() ?? Number.POSITIVE_INFINITY;
     return Number.isFinite(seconds) ? seconds : null;
   }
 
@@ -175,7 +175,9 @@ export class Certificates {
 function readCredentials({ certFile, keyFile, trustedCaFile }: TlsFiles): Credentials {
   const cert = readPemFile(certFile, 'the certificate');
   const key = readPemFile(keyFile, 'the private key');
-  return trustedCaFile === undefined ? { cert, key } : { cert, key, ca: readPemFile(trustedCaFile, 'the CA’s certificate') };
+  return trustedCaFile === undefined
+    ? { cert, key }
+    : { cert, key, ca: readPemFile(trustedCaFile, 'the CA’s certificate') };
 }
 
 function readPemFile(path: string, what: string): string {

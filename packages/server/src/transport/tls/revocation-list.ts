@@ -17,9 +17,9 @@ export interface RevocationList {
 interface Element {
   readonly tag: number;
   /** Offset of the element's header. */
-  readonly at: number;
+  readonly headerStart: number;
   /** Offset of the element's content. */
-  readonly from: number;
+  readonly contentStart: number;
   readonly end: number;
 }
 
@@ -49,7 +49,7 @@ export function readRevocationList(der: Buffer, authorities: readonly X509Certif
   const nextUpdateMs = hasNextUpdate ? parseTime(next.tag, readContent(der, next, next.tag)) : Number.POSITIVE_INFINITY;
   // A bit string begins with the number of unused bits.
   const bytes = readContent(der, signature, BIT_STRING).subarray(1);
-  const data = der.subarray(signedPart?.at, signedPart?.end);
+  const data = der.subarray(signedPart?.headerStart, signedPart?.end);
   const ca = authorities.find(({ publicKey }) => isSignatureValid(data, publicKey, bytes));
   return ca === undefined ? null : { ca, serials, nextUpdateMs };
 }
@@ -61,13 +61,13 @@ export function normalizeSerial(hexadecimal: string): string {
 }
 
 /** Reads the revoked serial numbers, one from the start of each entry. */
-function readSerials(der: Buffer, { from, end }: Element): Set<string> {
+function readSerials(der: Buffer, { contentStart, end }: Element): Set<string> {
   const found = new Set<string>();
-  for (let at = from; at < end; ) {
+  for (let at = contentStart; at < end; ) {
     const entry = readElement(der, at);
-    const serial = readElement(der, entry.from);
+    const serial = readElement(der, entry.contentStart);
     if (entry.tag !== SEQUENCE || serial.tag !== INTEGER) throw new RangeError('an entry has no serial number');
-    found.add(normalizeSerial(der.toString('hex', serial.from, serial.end)));
+    found.add(normalizeSerial(der.toString('hex', serial.contentStart, serial.end)));
     at = entry.end;
   }
   return found;
@@ -93,23 +93,24 @@ function isSignatureValid(data: Buffer, key: KeyObject, signature: Buffer): bool
 function readChildren(der: Buffer, parent: Element | undefined, tag: number): Element[] {
   if (parent?.tag !== tag) throw new RangeError('a part is missing or of another type');
   const found: Element[] = [];
-  for (let at = parent.from; at < parent.end; at = found.at(-1)?.end ?? parent.end) found.push(readElement(der, at));
+  for (let at = parent.contentStart; at < parent.end; at = found.at(-1)?.end ?? parent.end)
+    found.push(readElement(der, at));
   return found;
 }
 
 function readContent(der: Buffer, element: Element | undefined, tag: number): Buffer {
   if (element?.tag !== tag) throw new RangeError('a part is missing or of another type');
-  return der.subarray(element.from, element.end);
+  return der.subarray(element.contentStart, element.end);
 }
 
 /** Reads the header of an element: a tag, and a length in one or more bytes. */
-function readElement(der: Buffer, at: number): Element {
-  const first = der.readUInt8(at + 1);
+function readElement(der: Buffer, headerStart: number): Element {
+  const first = der.readUInt8(headerStart + 1);
   const lengthBytes = first < 0x80 ? 0 : first - 0x80;
-  const from = at + 2 + lengthBytes;
-  const end = from + (lengthBytes === 0 ? first : der.readUIntBE(at + 2, lengthBytes));
+  const contentStart = headerStart + 2 + lengthBytes;
+  const end = contentStart + (lengthBytes === 0 ? first : der.readUIntBE(headerStart + 2, lengthBytes));
   if (end > der.length) throw new RangeError('it ends too early');
-  return { tag: der.readUInt8(at), at, from, end };
+  return { tag: der.readUInt8(headerStart), headerStart, contentStart, end };
 }
 
 /** Reads `YYMMDDhhmmssZ` (1950 to 2049) or `YYYYMMDDhhmmssZ`. */

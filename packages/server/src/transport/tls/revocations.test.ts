@@ -60,7 +60,10 @@ test('a file can have the lists of several CAs, and each applies only to its own
   const foreign = await otherAuthority.issue('alien');
   // Serial numbers are unique only within one CA.
   await otherAuthority.revoke(crlFile, [good, foreign]);
-  expect([rejectionCode(loadCertificates(bothCasFile), good), rejectionCode(loadCertificates(bothCasFile), foreign)]).toEqual([null, 'CERT_REVOKED']);
+  expect([
+    rejectionCode(loadCertificates(bothCasFile), good),
+    rejectionCode(loadCertificates(bothCasFile), foreign),
+  ]).toEqual([null, 'CERT_REVOKED']);
   const first = readFileSync(crlFile);
   await authority.revoke(crlFile, [bad]);
   appendFileSync(crlFile, first);

@@ -42,7 +42,7 @@ export class Revocations {
   }
 
   /** When the first of the lists expires, in seconds since 1970. */
-  expiresSeconds(): number {
+  expirySeconds(): number {
     return Math.min(...this.#lists.map(({ nextUpdateMs }) => nextUpdateMs)) / 1_000;
   }
 
@@ -50,7 +50,7 @@ export class Revocations {
    * Returns OpenSSL's code for why a certificate is rejected, or null. Its issuers are looked up among the trusted CAs,
    * because some versions of Node do not expose the chain that a client sent (nodejs/node#65579).
    */
-  whyRejected(raw: Buffer): 'CERT_REVOKED' | 'UNABLE_TO_GET_CRL' | null {
+  rejectionCode(raw: Buffer): 'CERT_REVOKED' | 'UNABLE_TO_GET_CRL' | null {
     let certificate = new X509Certificate(raw);
     for (const _ of this.#authorities) {
       if (this.#isRevoked(certificate)) return 'CERT_REVOKED';
@@ -87,7 +87,9 @@ export class Revocations {
   #readLists(authorities: readonly X509Certificate[]): RevocationList[] {
     const bytes = this.#accessFile(() => readFileSync(this.#file));
     if (bytes.length === 0)
-      throw invalidCertificateError(`${this.#file} is empty. Provide a signed revocation list, even if it revokes nothing.`);
+      throw invalidCertificateError(
+        `${this.#file} is empty. Provide a signed revocation list, even if it revokes nothing.`,
+      );
     return splitLists(bytes).map((der) => {
       const list = this.#parse(der, authorities);
       if (list !== null) return list;
@@ -104,7 +106,10 @@ export class Revocations {
     } catch (cause) {
       if (!(cause instanceof RangeError)) throw cause;
       const reason = 'code' in cause ? 'it ends too early' : cause.message;
-      throw invalidCertificateError(`${this.#file} has no valid revocation list (${reason}). Give one in PEM or DER.`, cause);
+      throw invalidCertificateError(
+        `${this.#file} has no valid revocation list (${reason}). Give one in PEM or DER.`,
+        cause,
+      );
     }
   }
 
@@ -125,7 +130,7 @@ export class Revocations {
    * stays revoked.
    */
   #logProblem(problem: string): void {
-    const isExpired = this.expiresSeconds() * 1_000 <= Date.now();
+    const isExpired = this.expirySeconds() * 1_000 <= Date.now();
     const current =
       problem === '' && isExpired
         ? `The revocation list ${this.#file} has expired. It remains in use, but later revocations have no effect. Replace it.`

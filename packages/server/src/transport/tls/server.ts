@@ -63,7 +63,8 @@ export function createTlsServer(options: TlsServerOptions, onConnection: (socket
   server.on('secureConnection', (socket) => {
     cancelHandshakeTimer(connectionKey(socket));
     socket.on('error', () => socket.destroy());
-    const rejection = activeCredentials.ca === undefined ? null : certificates.whyRejected(socket.getPeerCertificate().raw);
+    const rejection =
+      activeCredentials.ca === undefined ? null : certificates.whyRejected(socket.getPeerCertificate().raw);
     if (rejection === null) return onConnection(socket);
     logRejection({ code: rejection, message: rejection }, socket.remoteAddress);
     socket.destroy();

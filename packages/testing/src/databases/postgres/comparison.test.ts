@@ -47,16 +47,30 @@ describe.skipIf(!hasRealServer)('matches the real server (apt-get install postgr
   }
 
   it.each(Object.keys(compared))('%s', async (title) => {
-    await realServer.client('psql', '-Xc', RESET_SCHEMA);
+    await realServer.runClient('psql', '-Xc', RESET_SCHEMA);
     expect((await runSimulated(title)).join('\n')).toBe(await runOnRealServer(title));
   });
 
   it('loads its schema from the output of pg_dump', async () => {
-    await realServer.client('psql', '-X', '-c', 'create role "Shop owner"; create role reader', '-c', 'create database shop');
-    await realServer.client('psql', '-Xc', SCHEMA_TO_DUMP, 'shop');
+    await realServer.runClient(
+      'psql',
+      '-X',
+      '-c',
+      'create role "Shop owner"; create role reader',
+      '-c',
+      'create database shop',
+    );
+    await realServer.runClient('psql', '-Xc', SCHEMA_TO_DUMP, 'shop');
     const dumps = [
-      await realServer.client('pg_dump', '--create', 'shop'),
-      await realServer.client('pg_dump', '--clean', '--if-exists', '--inserts', '--use-set-session-authorization', 'shop'),
+      await realServer.runClient('pg_dump', '--create', 'shop'),
+      await realServer.runClient(
+        'pg_dump',
+        '--clean',
+        '--if-exists',
+        '--inserts',
+        '--use-set-session-authorization',
+        'shop',
+      ),
     ];
     const sql = [
       `insert into notes (body) values ('new') returning id, body, sign_of(-id)`,

@@ -19,7 +19,9 @@ export interface ConversationOptions {
  * Returns a function that simulates one of the fixture's client scripts ("conversations") against `db`. That function
  * returns the lines printed, followed by the violated rule, if any.
  */
-export async function createConversationRunner(db: Postgres): Promise<(title: string, options?: ConversationOptions) => Promise<string[]>> {
+export async function createConversationRunner(
+  db: Postgres,
+): Promise<(title: string, options?: ConversationOptions) => Promise<string[]>> {
   let lines: string[] = [];
   let env = {};
   const replicas = await program(CONVERSATIONS, {

@@ -78,7 +78,7 @@ const SETTINGS = [
 ];
 
 export class Engine {
-  surroundings: EngineEnvironment = fixedEnvironment();
+  environment: EngineEnvironment = fixedEnvironment();
   #pglite!: Instance;
   #restore: (() => void) | null = null;
   #loadedLate = false;
@@ -122,12 +122,12 @@ export class Engine {
     const onRawData = (bytes: Uint8Array): void => void parts.push(bytes.slice());
     // The call completes synchronously. If PostgreSQL exits, the caller notices the missing response.
     this.#pglite.execProtocolRawStream(encodeMessages(messages), { syncToFs: false, onRawData }).catch(() => {});
-    this.#awaited = this.#probe?.take() ?? null;
+    this.#awaited = this.#probe?.takeAwaitedLock() ?? null;
     return parseMessages(Buffer.concat(parts)).messages;
   }
 
   /** The lock that the last `exchange` would have waited for. Its statement was cancelled instead. */
-  get awaited(): AwaitedLock | null {
+  get awaitedLock(): AwaitedLock | null {
     return this.#awaited;
   }
 
@@ -162,19 +162,19 @@ export class Engine {
     const { env = {}, wasi_snapshot_preview1: wasi = {} } = imports;
     const nowMs = (): number => {
       this.#probe?.check();
-      return this.surroundings.nowUs() / 1_000;
+      return this.environment.nowUs() / 1_000;
     };
     const memory = (): ArrayBuffer => getMemory(imports);
     const load = env['_dlopen_js'] as (handle: number) => number;
     const overrides = {
       emscripten_date_now: nowMs,
-      emscripten_get_now: () => this.surroundings.nowUs() / 1_000,
+      emscripten_get_now: () => this.environment.nowUs() / 1_000,
       clock_time_get: (_clock: number, _precision: bigint, at: number) => {
-        new DataView(memory()).setBigInt64(at, BigInt(this.surroundings.nowUs()) * 1_000n, true);
+        new DataView(memory()).setBigInt64(at, BigInt(this.environment.nowUs()) * 1_000n, true);
         return 0;
       },
       random_get: (at: number, length: number) => {
-        new Uint8Array(memory(), at, length).set(Array.from({ length }, () => this.surroundings.randomByte()));
+        new Uint8Array(memory(), at, length).set(Array.from({ length }, () => this.environment.randomByte()));
         return 0;
       },
       // Statements take no virtual time, so none of PostgreSQL's own timeouts expire.
@@ -197,13 +197,16 @@ export class Engine {
   #patchFileSystem(files: Files): void {
     for (const name of ['random', 'urandom']) {
       files.unlink(`/dev/${name}`);
-      files.createDevice('/dev', name, () => this.surroundings.randomByte());
+      files.createDevice('/dev', name, () => this.environment.randomByte());
     }
     files.writeFile(HOST_REPLY_FILE, '');
     const open = files.open.bind(files);
     files.open = (path, ...rest) => {
       if (typeof path !== 'string' || !path.startsWith(HOST_CALL_PREFIX)) return open(path, ...rest);
-      files.writeFile(HOST_REPLY_FILE, this.surroundings.ask(Buffer.from(path.slice(HOST_CALL_PREFIX.length), 'hex').toString()));
+      files.writeFile(
+        HOST_REPLY_FILE,
+        this.environment.ask(Buffer.from(path.slice(HOST_CALL_PREFIX.length), 'hex').toString()),
+      );
       return open(HOST_REPLY_FILE, ...rest);
     };
   }

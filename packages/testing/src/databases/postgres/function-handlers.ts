@@ -2,7 +2,7 @@
  * Implements the PostgreSQL functions that `functions.ts` redirects to the simulator, such as advisory locks and
  * `pg_sleep`. A result is a string: `t` or `f`, a value, `!` followed by an error, or `?` followed by a warning.
  */
-import { findAdvisoryHolders, CANCELLED, parseTimeoutMs, STATEMENT_TIMEOUT } from './locks.ts';
+import { CANCELLED, findAdvisoryHolders, parseTimeoutMs, STATEMENT_TIMEOUT } from './locks.ts';
 import { quoteLiteral } from './messages.ts';
 import type { Lock, Session } from './session.ts';
 import type { Tape, Transaction } from './transaction.ts';
@@ -14,7 +14,7 @@ export interface Execution {
   /** SQL statements that reproduce the side effects when the transaction is replayed (see `Step.effects`). */
   readonly effects: string[];
   /** The advisory lock that the statement could not get, with its `statement_timeout` and `lock_timeout`. */
-  blocked: { readonly lock: Lock; readonly timeouts: readonly string[] } | null;
+  blockedOn: { readonly lock: Lock; readonly timeouts: readonly string[] } | null;
 }
 
 /** What these functions need from the server. */
@@ -39,7 +39,7 @@ export function handleHostCall(words: readonly (string | null)[], execution: Exe
       }
       if (operation === 'try') return 'f';
       if (session.wait?.error != null) return `!${session.wait.error}`;
-      execution.blocked = { lock, timeouts: rest.slice(1) };
+      execution.blockedOn = { lock, timeouts: rest.slice(1) };
       return `!${CANCELLED}`;
     }
     case 'unlock': {

@@ -38,8 +38,18 @@ const LOCKS = [
   ['', '_shared'].flatMap((shared) => {
     const lock = `${key}, '${shared === '' ? 'ExclusiveLock' : 'ShareLock'}'`;
     return [
-      replaceWithHostCall(`pg_advisory_lock${shared}`, parameters, 'void', `'lock', ${lock}, 'session', ${TIMEOUT_SETTINGS}`),
-      replaceWithHostCall(`pg_advisory_xact_lock${shared}`, parameters, 'void', `'lock', ${lock}, 'transaction', ${TIMEOUT_SETTINGS}`),
+      replaceWithHostCall(
+        `pg_advisory_lock${shared}`,
+        parameters,
+        'void',
+        `'lock', ${lock}, 'session', ${TIMEOUT_SETTINGS}`,
+      ),
+      replaceWithHostCall(
+        `pg_advisory_xact_lock${shared}`,
+        parameters,
+        'void',
+        `'lock', ${lock}, 'transaction', ${TIMEOUT_SETTINGS}`,
+      ),
       replaceWithHostCall(`pg_try_advisory_lock${shared}`, parameters, 'boolean', `'try', ${lock}, 'session'`),
       replaceWithHostCall(`pg_try_advisory_xact_lock${shared}`, parameters, 'boolean', `'try', ${lock}, 'transaction'`),
       replaceWithHostCall(`pg_advisory_unlock${shared}`, parameters, 'boolean', `'unlock', ${lock}`),

@@ -50,7 +50,9 @@ export class LockProbe {
     const wordsBeforeWait = this.#wordsBeforeWait;
     if (wordsBeforeWait === null) return;
     const words = this.#readProcWords();
-    const offset = words.findIndex((word, offset) => word === EXCLUSIVE_LOCK && wordsBeforeWait[offset - 1] === 0 && words[offset - 1] !== 0);
+    const offset = words.findIndex(
+      (word, offset) => word === EXCLUSIVE_LOCK && wordsBeforeWait[offset - 1] === 0 && words[offset - 1] !== 0,
+    );
     if (offset > 0) this.#address = this.#readWord(this.#globals.MyProc.value) + 4 * (offset - 1);
     this.#wordsBeforeWait = null;
     this.#setCancelPending(1);
@@ -64,12 +66,13 @@ export class LockProbe {
     const type = (this.#readWord(tag + 12) >>> 16) & 0xff;
     if (type === LOCKTAG.transaction) this.#awaitedLock = { type: 'transaction', xid: this.#readWord(tag) };
     else if (type !== LOCKTAG.relation) this.#awaitedLock = { type: 'other' };
-    else this.#awaitedLock = { type: 'relation', oid: this.#readWord(tag + 4), mode: this.#readWord(this.#address + 4) };
+    else
+      this.#awaitedLock = { type: 'relation', oid: this.#readWord(tag + 4), mode: this.#readWord(this.#address + 4) };
     this.#setCancelPending(1);
   }
 
   /** Returns and clears the lock wait that cancelled a statement since the last call, if any. */
-  take(): AwaitedLock | null {
+  takeAwaitedLock(): AwaitedLock | null {
     const awaitedLock = this.#awaitedLock;
     this.#awaitedLock = null;
     if (awaitedLock !== null) this.#setCancelPending(0);

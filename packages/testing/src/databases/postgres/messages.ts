@@ -47,7 +47,11 @@ export function readCString(bytes: Buffer): readonly [string, Buffer] {
 /** Parses the count-prefixed value list of a `DataRow` or `Bind` message. */
 export function parseValues(bytes: Buffer): (Buffer | null)[] {
   const values: (Buffer | null)[] = [];
-  for (let [remaining, offset] = [bytes.length < 2 ? 0 : bytes.readUInt16BE(0), 2]; remaining > 0 && offset + 4 <= bytes.length; remaining--) {
+  for (
+    let [remaining, offset] = [bytes.length < 2 ? 0 : bytes.readUInt16BE(0), 2];
+    remaining > 0 && offset + 4 <= bytes.length;
+    remaining--
+  ) {
     const length = bytes.readInt32BE(offset);
     values.push(length < 0 ? null : bytes.subarray(offset + 4, offset + 4 + length));
     offset += 4 + Math.max(0, length);

@@ -13,10 +13,10 @@
  */
 import type { Engine } from './engine.ts';
 import type { AwaitedLock } from './lock-probe.ts';
-import { parseErrorFields, type Message, message, readCString } from './messages.ts';
-import { requiredKeys } from './plain-statements.ts';
+import { type Message, message, parseErrorFields, readCString } from './messages.ts';
+import { getRequiredKeys } from './plain-statements.ts';
 import { Divergence, FAILING_MESSAGE, FAILING_QUERY, replay } from './replay.ts';
-import { type Session, getCommandTags } from './session.ts';
+import { getCommandTags, type Session } from './session.ts';
 import { AS_SUPERUSER, queryRows, SqlError } from './settings.ts';
 import { type Routines, takesSnapshot } from './sql-text.ts';
 import {
@@ -43,7 +43,7 @@ interface Suspension {
   /** `LOCK TABLE` statements for the locks of pruned queries. */
   readonly tableLocks: Set<string>;
   /** The OIDs of the sequences that the transaction has advanced, which a replay rewinds. */
-  readonly drawn: Set<string>;
+  readonly advancedSequences: Set<string>;
   isolation: string;
   /** A digest of the rows that the transaction has written. A replay must reproduce it. */
   digest: string | null;
@@ -118,7 +118,7 @@ export class Multiplexer {
   /** Whether the running transaction is safe to suspend because it has only read, under READ COMMITTED. */
   canYield(transaction: Transaction): boolean {
     const { log, status } = transaction;
-    if (transaction.hasCommitted || transaction.unsyncedFrom < log.length) return false;
+    if (transaction.hasCommitted || transaction.firstUnsyncedIndex < log.length) return false;
     if (status === 'E') return !transaction.hasSavepoint;
     if (!transaction.isPinned && log.some(isQuery)) this.#inspect(transaction);
     return !transaction.isPinned;
@@ -130,13 +130,13 @@ export class Multiplexer {
    * replay may hit conflicts that the original would not have hit.
    */
   isPlain(transaction: Transaction): boolean {
-    const { log, status, hasCommitted, unsyncedFrom } = transaction;
-    if (status !== 'T' || hasCommitted || unsyncedFrom < log.length || hasCursor(log) || !log.some(isQuery))
+    const { log, status, hasCommitted, firstUnsyncedIndex } = transaction;
+    if (status !== 'T' || hasCommitted || firstUnsyncedIndex < log.length || hasCursor(log) || !log.some(isQuery))
       return false;
     const required = log
       .filter(isStep)
       .map(({ text, answers }) =>
-        answers.some(({ type }) => type === 'E') ? null : requiredKeys(text, this.#routines),
+        answers.some(({ type }) => type === 'E') ? null : getRequiredKeys(text, this.#routines),
       );
     if (required.includes(null) || String(this.#query('show transaction_isolation')) === 'serializable') return false;
     const keys = this.#query('select * from polder_keys()')[0]?.[0];
@@ -163,7 +163,7 @@ export class Multiplexer {
   suspend(transaction: Transaction, aborted: string | null): string[] {
     const isAborted = aborted !== null;
     const suspension = this.#getSuspension(transaction);
-    const unsynced = transaction.log.splice(transaction.unsyncedFrom);
+    const unsynced = transaction.log.splice(transaction.firstUnsyncedIndex);
     const hasFailed = transaction.status === 'E';
     let timeouts: string[] = [];
     let sequences: Map<string, string> | null = null;
@@ -213,7 +213,7 @@ export class Multiplexer {
     this.begin(transaction, sequences === null);
     try {
       if (divergence !== null) throw divergence;
-      const synced = transaction.log.slice(0, transaction.unsyncedFrom);
+      const synced = transaction.log.slice(0, transaction.firstUnsyncedIndex);
       this.#replay(transaction, synced);
       if (suspension.digest !== null && horizon === null && suspension.digest !== this.#digest()) {
         throw new Divergence('it writes different rows when the simulator replays it');
@@ -262,7 +262,7 @@ export class Multiplexer {
   }
 
   /** Returns the suspended transactions that hold a lock. No transaction may be running. */
-  holdersOf(lock: AwaitedLock): Transaction[] {
+  findLockHolders(lock: AwaitedLock): Transaction[] {
     let xids = lock.type === 'transaction' ? [lock.xid] : [...this.#gids.keys()];
     if (lock.type === 'relation') {
       const modes = (LOCK_CONFLICTS[lock.mode - 1] ?? '')
@@ -285,7 +285,7 @@ export class Multiplexer {
       horizon: null,
       isGuardComplete: false,
       tableLocks: new Set(),
-      drawn: new Set(),
+      advancedSequences: new Set(),
       isolation: READ_COMMITTED,
       digest: null,
       deleted: null,
@@ -396,17 +396,19 @@ export class Multiplexer {
     const from = 1 + transaction.log.findLastIndex((entry) => !isStep(entry) || statusAfter(entry) === 'T');
     const failed = transaction.log.splice(from);
     transaction.log.push(...pruneQueries(failed));
-    const savepoint = failed.findLastIndex((entry) => isStep(entry) && getCommandTags(entry.answers).includes('SAVEPOINT'));
+    const savepoint = failed.findLastIndex(
+      (entry) => isStep(entry) && getCommandTags(entry.answers).includes('SAVEPOINT'),
+    );
     const lost = failed
       .slice(0, savepoint + 1)
       .find((entry) => isStep(entry) && entry.mayWrite && getCommandTags(entry.answers).length > 0);
-    if (lost !== undefined && isStep(lost)) throw Divergence.of(lost.text);
+    if (lost !== undefined && isStep(lost)) throw Divergence.forStatement(lost.text);
   }
 
   #noteDivergence(suspension: Suspension, error: unknown): void {
     if (!(error instanceof Divergence || error instanceof SqlError)) throw error;
     this.rollBack();
-    suspension.divergence = error instanceof Divergence ? error : Divergence.of('', error.answer);
+    suspension.divergence = error instanceof Divergence ? error : Divergence.forStatement('', error.response);
   }
 
   /** Replays log entries, starting at the beginning of the transaction. */
@@ -429,7 +431,7 @@ export class Multiplexer {
     // Under SERIALIZABLE, even a statement that matches no rows takes predicate locks.
     const isSerializable = this.#getSuspension(transaction).isolation === 'serializable';
     return {
-      startUs: transaction.startUs ?? this.#engine.surroundings.nowUs(),
+      startUs: transaction.startUs ?? this.#engine.environment.nowUs(),
       isSkippable: (sql: string) => !isSerializable && !/^\s*with\b/i.test(sql) && !this.#routines.isCalledBy(sql),
     };
   }
@@ -453,13 +455,13 @@ export class Multiplexer {
   /** Resets the sequences and reseeds `random()` for the next steps, and records that state as the checkpoint. */
   #startSegment(transaction: Transaction, sequences: Map<string, string>): void {
     const seed = this.#restoreSequences(transaction, sequences);
-    this.#checkpoint = { sequences, seed, at: transaction.isPinned ? transaction.unsyncedFrom : 0 };
+    this.#checkpoint = { sequences, seed, at: transaction.isPinned ? transaction.firstUnsyncedIndex : 0 };
   }
 
   /** Undoes the rewinds of a replay, and returns the new seed of `random()`. */
   #restoreSequences(transaction: Transaction, sequences: ReadonlyMap<string, string>): number {
     const seed = this.#drawSeed();
-    const drawn = this.#suspensions.get(transaction)?.drawn;
+    const drawn = this.#suspensions.get(transaction)?.advancedSequences;
     this.#query(rewindSql(new Map([...sequences].filter(([oid]) => drawn?.has(oid))), seed));
     return seed;
   }
@@ -472,7 +474,7 @@ export class Multiplexer {
     if (this.#checkpoint === null) return current;
     const { sequences, seed, at } = this.#checkpoint;
     const drawn = new Map([...sequences].filter(([oid, next]) => current.has(oid) && current.get(oid) !== next));
-    for (const oid of drawn.keys()) this.#getSuspension(transaction).drawn.add(oid);
+    for (const oid of drawn.keys()) this.#getSuspension(transaction).advancedSequences.add(oid);
     transaction.log.splice(at, 0, { sql: rewindSql(drawn, seed), kind: 'rewind' });
     this.#checkpoint = null;
     return current;

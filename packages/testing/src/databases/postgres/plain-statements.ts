@@ -22,7 +22,7 @@ const EXPOSES_TRANSACTION_ID = /\b(?:txid_\w+|pg_current_\w+|xmin|xmax|ctid)\b/i
  * Returns the columns, as `table.column`, that must be unique keys for these statements to be plain. Returns null if
  * the statements are not plain regardless of keys.
  */
-export function requiredKeys(sql: string, routines: Routines): string[] | null {
+export function getRequiredKeys(sql: string, routines: Routines): string[] | null {
   if (EXPOSES_TRANSACTION_ID.test(sql) || routines.isCalledBy(sql)) return null;
   const keys = splitStatements(sql)
     .filter(({ text }) => routines.mayWrite(text))

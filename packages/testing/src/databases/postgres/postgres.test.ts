@@ -139,7 +139,9 @@ it.each([
   ['begin; do $$ begin delete from kept; end $$', 'deletes different rows'],
   ['begin; declare c cursor for table kept', 'it has a cursor'],
 ])('rejects %j with a reason if a concurrent write changes its replay', async (first, why) => {
-  const last = (await runConversation('statements', { sql: `${first}\ninsert into kept values (7)\ntable kept` })).at(-1);
+  const last = (await runConversation('statements', { sql: `${first}\ninsert into kept values (7)\ntable kept` })).at(
+    -1,
+  );
   expect(last).toContain('NotSimulated: A transaction that stays open while other connections work');
   expect(last).toContain(why);
 });
@@ -156,7 +158,11 @@ it.each([0, 1])('lostCommit hits the commit of a suspended transaction (moment %
     sql: 'select pg_sleep(0.5)\nselect 1\nbegin; select keep(2)\ntable kept\ncommit\ntable kept',
     faults,
   });
-  expect(lines.slice(-4, -1)).toEqual([rows(1), '["ECONNRESET","read ECONNRESET"]', randomValue ? rows(1, 2) : rows(1)]);
+  expect(lines.slice(-4, -1)).toEqual([
+    rows(1),
+    '["ECONNRESET","read ECONNRESET"]',
+    randomValue ? rows(1, 2) : rows(1),
+  ]);
 });
 
 it.each([
@@ -215,7 +221,9 @@ it('lists the races that a search cannot find in its report', async () => {
 
 it('rejects invalid options with a descriptive error', async () => {
   expect(() => postgres({ shema: '' } as never)).toThrow('no option "shema"');
-  await expect(createConversationRunner(postgres({ extensions: ['postgis'] }))).rejects.toThrow('no extension "postgis"');
+  await expect(createConversationRunner(postgres({ extensions: ['postgis'] }))).rejects.toThrow(
+    'no extension "postgis"',
+  );
   await expect(createConversationRunner(postgres({ schema: 'select 1;\ncreate tabel t ()' }))).rejects.toThrow(
     'line 2 of the string: syntax error at or near "tabel"',
   );

@@ -9,7 +9,7 @@ import { FUNCTIONS } from './functions.ts';
 import { quoteLiteral } from './messages.ts';
 import { findCreatedExtensions, readScripts, runScript, type SchemaSource } from './schema.ts';
 import { type CommitMoment, type Database, Server } from './server.ts';
-import { readReportedSettings, queryRows } from './settings.ts';
+import { queryRows, readReportedSettings } from './settings.ts';
 import { findCustomSettingNames, hidesSet, Routines } from './sql-text.ts';
 
 /** Options of `postgres`. */
@@ -55,7 +55,9 @@ export function postgres(options: PostgresOptions = {}): Postgres {
   const { schema = '', extensions = [], port = 5432, reliable = false, ...others } = options;
   const [unknownOption] = Object.keys(others);
   if (unknownOption !== undefined) {
-    throwInvalidOptions(`postgres has no option "${unknownOption}". Its options are schema, extensions, port and reliable.`);
+    throwInvalidOptions(
+      `postgres has no option "${unknownOption}". Its options are schema, extensions, port and reliable.`,
+    );
   }
   if (!Number.isInteger(port) || port < 1 || port > 65_535)
     throwInvalidOptions(`${port} is not a valid port. Use an integer from 1 to 65535.`);
@@ -81,7 +83,7 @@ export function postgres(options: PostgresOptions = {}): Postgres {
       const disk = host.disk();
       if (current?.disk !== disk) current = { disk, database: resetDatabase() };
       const server = new Server(host, current.database);
-      onControl(({ type }) => LOST_COMMIT_COMMANDS[type] && server.cutNextCommit(LOST_COMMIT_COMMANDS[type]));
+      onControl(({ type }) => LOST_COMMIT_COMMANDS[type] && server.loseNextCommit(LOST_COMMIT_COMMANDS[type]));
       const { createServer } = load('node:net') as typeof net;
       const secure = (plainSocket: net.Socket): tls.TLSSocket => {
         const { TLSSocket } = load('node:tls') as typeof tls;
@@ -95,7 +97,12 @@ export function postgres(options: PostgresOptions = {}): Postgres {
       plan: (_scene, draw) => {
         if (member === 0)
           throwInvalidOptions('`lostCommit` has no server. Put its PostgreSQL into `hosts` of `program`.');
-        return [{ afterUs: 0, act: { type: 'control', member, command: { type: Object.keys(LOST_COMMIT_COMMANDS)[draw(2)] ?? '' } } }];
+        return [
+          {
+            afterUs: 0,
+            act: { type: 'control', member, command: { type: Object.keys(LOST_COMMIT_COMMANDS)[draw(2)] ?? '' } },
+          },
+        ];
       },
     }),
   };
@@ -123,14 +130,14 @@ async function prepareDatabase(
   const sql = scripts.flatMap(({ statements }) => statements.map(({ text }) => text)).join(';\n');
   const setsInRoutines = scripts.some(({ statements }) => statements.some(({ text }) => hidesSet(text)));
   const routines = new Routines();
-  routines.learn(sql);
-  const reported = readReportedSettings(engine);
+  routines.addDefinitions(sql);
+  const reportedSettings = readReportedSettings(engine);
   engine.checkpoint();
   return () => {
     engine.reset();
     return {
       engine,
-      reported,
+      reportedSettings,
       routines: routines.copy(),
       customNames: new Set(findCustomSettingNames(sql)),
       hidesSet: setsInRoutines,

@@ -12,7 +12,7 @@ import { vi } from 'vitest';
 export interface RealServer {
   readonly env: { readonly PGHOST: string; readonly PGPORT: string; readonly PGUSER: string };
   /** Runs a client program such as `psql`, and returns its output. */
-  client(name: string, ...args: string[]): Promise<string>;
+  runClient(name: string, ...args: string[]): Promise<string>;
   stop(): Promise<void>;
 }
 
@@ -30,17 +30,21 @@ export async function startRealServer(): Promise<RealServer> {
   const folder = temporaryDirectory();
   await chmod(folder, 0o777);
   const [data, port, options] = [join(folder, 'data'), await freePort(), { ...owner, cwd: folder }];
-  await run(`${binDirectory}/initdb`, ['-N', '-U', 'postgres', '-A', 'trust', '-E', 'UTF8', '--no-locale', data], options);
+  await run(
+    `${binDirectory}/initdb`,
+    ['-N', '-U', 'postgres', '-A', 'trust', '-E', 'UTF8', '--no-locale', data],
+    options,
+  );
   const settings = ['listen_addresses=127.0.0.1', 'unix_socket_directories=', 'timezone=UTC', `port=${port}`];
   const args = ['-F', '-D', data, ...settings.flatMap((setting) => ['-c', setting])];
   const server = spawn(`${binDirectory}/postgres`, args, { ...options, stdio: 'ignore', timeout: 900_000 });
   const env = { PGHOST: '127.0.0.1', PGPORT: String(port), PGUSER: 'postgres' };
-  const client: RealServer['client'] = async (name, ...rest) =>
+  const runClient: RealServer['runClient'] = async (name, ...rest) =>
     (await run(`${binDirectory}/${name}`, rest, { env })).stdout;
-  await vi.waitFor(() => client('pg_isready'), { timeout: 60_000 });
+  await vi.waitFor(() => runClient('pg_isready'), { timeout: 60_000 });
   return {
     env,
-    client,
+    runClient,
     stop: async () => {
       if (server.kill('SIGQUIT')) await once(server, 'exit');
     },

@@ -3,22 +3,22 @@
  * random bytes.
  */
 import type { Engine } from './engine.ts';
-import { encodeMessages, parseErrorFields, type Message, message, readCString } from './messages.ts';
+import { encodeMessages, type Message, message, parseErrorFields, readCString } from './messages.ts';
 import { getCommandTags } from './session.ts';
 import { splitStatements } from './sql-script.ts';
-import { emptyTape, isStep, type LogEntry, type Step, type Tape, findUndoneEntries } from './transaction.ts';
+import { emptyTape, findUndoneEntries, isStep, type LogEntry, type Step, type Tape } from './transaction.ts';
 
 /** A replayed statement had a different result than the one that the client received. */
 export class Divergence extends Error {
   /** The error of the replayed statement, if it had one. */
-  readonly answer: Message | undefined;
+  readonly errorResponse: Message | undefined;
 
   constructor(reason: string, answer?: Message) {
     super(reason);
-    this.answer = answer;
+    this.errorResponse = answer;
   }
 
-  static of(sql: string, answer?: Message): Divergence {
+  static forStatement(sql: string, answer?: Message): Divergence {
     const subject = sql === '' ? 'a statement' : `\`${sql}\``;
     const result = answer === undefined ? 'has a different result' : `fails (${parseErrorFields(answer)['M']})`;
     return new Divergence(`${subject} ${result} when the simulator replays the transaction`, answer);
@@ -37,7 +37,8 @@ const NO_ROWS = /^(?:SELECT|UPDATE|DELETE|INSERT 0) 0$/;
 const MUST_MATCH_ON_REPLAY = /\b(?:txid_current|pg_current_xact_id|xmin|set_config)\b/i;
 const NO_PARAMETERS = Buffer.alloc(2);
 const findError = (responses: readonly Message[]): Message | undefined => responses.find(({ type }) => type === 'E');
-const encodeResult = (responses: readonly Message[]): Buffer => encodeMessages(responses.filter(({ type }) => 'DC'.includes(type)));
+const encodeResult = (responses: readonly Message[]): Buffer =>
+  encodeMessages(responses.filter(({ type }) => 'DC'.includes(type)));
 
 export interface ReplayOptions {
   /** The value of `now()`. */
@@ -82,7 +83,7 @@ function replayEntry(
     if (rewritten.length > 0) send(message('Q', rewritten.join(';')), isStep(entry) ? entry.tape : undefined);
   } else if (!isStep(entry)) {
     const error = findError(send(message('Q', sql)));
-    if (error !== undefined && entry.kind === 'control') throw Divergence.of(sql, error);
+    if (error !== undefined && entry.kind === 'control') throw Divergence.forStatement(sql, error);
   } else if (!(NO_ROWS.test(getCommandTags(entry.answers).join()) && isSkippable(sql))) replayStep(entry, send);
   else if (entry.message.type === 'Q') {
     // Parsing takes the statement's table locks. In the extended protocol its `Bind` has done that.
@@ -108,9 +109,10 @@ function replayStep(step: Step, send: (outgoingMessage: Message, tape?: Tape) =>
     if (error === undefined) send(type === 'Q' ? FAILING_QUERY : FAILING_MESSAGE);
   } else if (
     error !== undefined ||
-    ((step.mayWrite || MUST_MATCH_ON_REPLAY.test(step.text)) && !encodeResult(responses).equals(encodeResult(step.answers)))
+    ((step.mayWrite || MUST_MATCH_ON_REPLAY.test(step.text)) &&
+      !encodeResult(responses).equals(encodeResult(step.answers)))
   ) {
-    throw Divergence.of(step.text, error);
+    throw Divergence.forStatement(step.text, error);
   }
 }
 
@@ -118,11 +120,17 @@ export function isNotification(request: string): boolean {
   return request.startsWith('["notify"');
 }
 
-function sendWithTape(engine: Engine, outgoingMessage: Message, tape: Tape, startUs: number, isLockOnly: boolean): Message[] {
-  const liveEnvironment = engine.surroundings;
+function sendWithTape(
+  engine: Engine,
+  outgoingMessage: Message,
+  tape: Tape,
+  startUs: number,
+  isLockOnly: boolean,
+): Message[] {
+  const liveEnvironment = engine.environment;
   let [clock, random, reply] = [0, 0, 0];
   const notifications: string[] = [];
-  engine.surroundings = {
+  engine.environment = {
     nowUs: () => tape.clockUs[clock++] ?? tape.clockUs.at(-1) ?? startUs,
     randomByte: () => tape.randomBytes[random++] ?? liveEnvironment.randomByte(),
     ask: (request) => {
@@ -136,6 +144,6 @@ function sendWithTape(engine: Engine, outgoingMessage: Message, tape: Tape, star
     if (tape.notifications.length === 0 || notifications.join() === tape.notifications.join()) return responses;
     throw new Divergence('it sends a different notification when the simulator replays it');
   } finally {
-    engine.surroundings = liveEnvironment;
+    engine.environment = liveEnvironment;
   }
 }

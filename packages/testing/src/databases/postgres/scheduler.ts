@@ -11,7 +11,7 @@
 import type { Host } from '../../runtime/host.ts';
 import { hasShortTimeout } from './locks.ts';
 import type { Multiplexer } from './multiplexer.ts';
-import { requiredKeys } from './plain-statements.ts';
+import { getRequiredKeys } from './plain-statements.ts';
 import type { Session } from './session.ts';
 import { beginsTransaction, type Routines } from './sql-text.ts';
 import { isStep, type LogEntry, pruneQueries, type Transaction } from './transaction.ts';
@@ -61,7 +61,10 @@ export class Scheduler {
   readonly #stallPoints = new Set<string>();
   #lastAdmissionUs = 0;
   /** Whether each transaction was plain when it last had the engine, and its last log entry then. */
-  readonly #classifications = new WeakMap<Transaction, { readonly entry: LogEntry | undefined; readonly isPlain: boolean }>();
+  readonly #classifications = new WeakMap<
+    Transaction,
+    { readonly entry: LogEntry | undefined; readonly isPlain: boolean }
+  >();
   /** Whether plain transactions yield in this run. Chosen randomly on first use. */
   #doPlainTransactionsYield: boolean | null = null;
 
@@ -84,14 +87,14 @@ export class Scheduler {
       if (hasStalled && this.#host.nowUs() < this.#lastAdmissionUs + REACTION_WINDOW_US)
         this.#stallPoints.add(getStallPoint(transaction));
     }
-    const { texts } = session.upcoming();
+    const { texts } = session.peekStatements();
     const mayWrite = texts.some((text) => this.#routines.mayWrite(text));
     const isUrgent =
       !mayWrite ||
       texts.some((text) => this.#routines.probesLocks(text)) ||
       hasShortTimeout(session, [...pruneQueries(transaction?.log ?? []).map(({ sql }) => sql), ...texts]);
     const isAutocommit = transaction === undefined && !texts.some(beginsTransaction);
-    const isPlain = isAutocommit || texts.every((text) => requiredKeys(text, this.#routines) !== null);
+    const isPlain = isAutocommit || texts.every((text) => getRequiredKeys(text, this.#routines) !== null);
     const sinceUs = this.#queue.get(session)?.sinceUs ?? this.#host.nowUs();
     this.#queue.set(session, { sinceUs, mayWrite, isUrgent, isPlain });
   }
@@ -111,9 +114,15 @@ export class Scheduler {
     let delayUs = Number.POSITIVE_INFINITY;
     for (const [session, request] of this.#queue) {
       const others = obstacles.filter(
-        (transaction) => transaction.session !== session && (request.mayWrite || transaction === engineHolder) && !this.#yieldsTo(transaction, request),
+        (transaction) =>
+          transaction.session !== session &&
+          (request.mayWrite || transaction === engineHolder) &&
+          !this.#yieldsTo(transaction, request),
       );
-      const dueUs = Math.max(0, ...others.map((transaction) => this.#overtakableAtUs(transaction, request, transaction === running)));
+      const dueUs = Math.max(
+        0,
+        ...others.map((transaction) => this.#overtakableAtUs(transaction, request, transaction === running)),
+      );
       if (dueUs <= this.#host.nowUs()) return session;
       delayUs = Math.min(delayUs, dueUs - this.#host.nowUs());
     }
@@ -126,9 +135,9 @@ export class Scheduler {
     this.#queue.delete(session);
     this.#lastAdmissionUs = this.#host.nowUs();
     for (const transaction of this.#transactions.values()) {
-      if (transaction.session === session || !transaction.isPinned || transaction.overtakenBy === 'all') continue;
+      if (transaction.session === session || !transaction.isPinned || transaction.preemptedBy === 'all') continue;
       if (request === undefined || this.#yieldsTo(transaction, request)) continue;
-      transaction.overtakenBy = request.isUrgent ? 'urgent' : 'all';
+      transaction.preemptedBy = request.isUrgent ? 'urgent' : 'all';
     }
   }
 
@@ -146,7 +155,8 @@ export class Scheduler {
    */
   #yieldsTo(transaction: Transaction, request: Request): boolean {
     const classification = this.#classifications.get(transaction);
-    if (!this.#doPlainTransactionsYield || !classification?.isPlain || classification.entry !== transaction.log.at(-1)) return false;
+    if (!this.#doPlainTransactionsYield || !classification?.isPlain || classification.entry !== transaction.log.at(-1))
+      return false;
     if (this.#multiplexer.isFragile(transaction)) return false;
     return request.isPlain || this.#queue.get(transaction.session)?.isPlain === false;
   }
@@ -160,12 +170,12 @@ export class Scheduler {
   }
 
   #overtakableAtUs(transaction: Transaction, { sinceUs, mayWrite, isUrgent }: Request, isRunning: boolean): number {
-    const { lastActiveUs, overtakenBy, log } = transaction;
+    const { lastActiveUs, preemptedBy, log } = transaction;
     if (transaction.hasCommitted || (mayWrite && this.#multiplexer.isFragile(transaction))) {
       return Math.min(lastActiveUs + FRAGILE_STALL_US, sinceUs + FRAGILE_MAX_WAIT_US);
     }
     const urgentAtUs = Math.min(lastActiveUs, sinceUs) + STALL_US;
-    if (overtakenBy === 'all' || (overtakenBy === 'urgent' && isUrgent)) {
+    if (preemptedBy === 'all' || (preemptedBy === 'urgent' && isUrgent)) {
       return isRunning && log.length > LONG_LOG_ENTRIES ? urgentAtUs : 0;
     }
     if (this.#stallPoints.size > 0 && this.#stallPoints.has(getStallPoint(transaction))) return 0;

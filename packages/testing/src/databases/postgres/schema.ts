@@ -100,7 +100,10 @@ function runStatement(engine: Engine, statement: ScriptStatement): void {
     try {
       const user = queryRows(engine, 'select session_user')[0]?.[0] as string;
       const create = `create role ${quoteIdentifier(role)} login ${isOwner ? 'in role postgres' : ''}`;
-      queryRows(engine, `set session authorization postgres; ${create}; set session authorization ${quoteIdentifier(user)}`);
+      queryRows(
+        engine,
+        `set session authorization postgres; ${create}; set session authorization ${quoteIdentifier(user)}`,
+      );
     } catch {
       throw error;
     }

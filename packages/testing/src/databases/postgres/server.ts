@@ -6,24 +6,33 @@ import type { Socket } from 'node:net';
 import { NotSimulated } from '../../node/not-simulated.ts';
 import type { Host } from '../../runtime/host.ts';
 import type { Engine } from './engine.ts';
-import { handleHostCall, type Backends, type Execution } from './function-handlers.ts';
-import { findAdvisoryHolders, CANCELLED, DEADLOCK, isDeadlocked, getWaitTimeout } from './locks.ts';
-import { encodeMessages, errorResponse, fatalError, parseErrorFields, quoteIdentifier, type Message, message, readCString } from './messages.ts';
+import { type Backends, type Execution, handleHostCall } from './function-handlers.ts';
+import { CANCELLED, DEADLOCK, findAdvisoryHolders, getWaitTimeout, isDeadlocked } from './locks.ts';
+import {
+  encodeMessages,
+  errorResponse,
+  fatalError,
+  type Message,
+  message,
+  parseErrorFields,
+  quoteIdentifier,
+  readCString,
+} from './messages.ts';
 import { isSerializationFailure, Multiplexer } from './multiplexer.ts';
 import { FAILING_MESSAGE, FAILING_QUERY, isNotification } from './replay.ts';
 import { Scheduler } from './scheduler.ts';
-import { type Received, Session, type Statement, getCommandTags, toStoryAction } from './session.ts';
+import { getCommandTags, type Received, Session, type Statement, toStoryAction } from './session.ts';
 import { queryRows, Settings, SqlError } from './settings.ts';
 import {
-  beginsTransaction,
   applyListenStatements,
-  willCommit,
+  beginsTransaction,
   findCustomSettingNames,
-  parseTransactionEnd,
   findUnsupported,
   hidesSet,
   mayLockTables,
+  parseTransactionEnd,
   type Routines,
+  willCommit,
 } from './sql-text.ts';
 import { readStartup } from './startup.ts';
 import { emptyTape, Transaction } from './transaction.ts';
@@ -31,7 +40,7 @@ import { emptyTape, Transaction } from './transaction.ts';
 /** State shared by the server's incarnations in one run. */
 export interface Database {
   readonly engine: Engine;
-  readonly reported: ReadonlyMap<string, string>;
+  readonly reportedSettings: ReadonlyMap<string, string>;
   readonly routines: Routines;
   /** The names of the custom settings (those containing a dot) that statements have mentioned. */
   readonly customNames: Set<string>;
@@ -80,7 +89,7 @@ export class Server {
     const signal: Backends['signal'] = (target, onlyCancels) =>
       this.#deferred.push(() => (onlyCancels ? this.#cancel(target) : this.#close(target, [TERMINATED])));
     this.#backends = { sessions: this.#sessions, customNames, signal };
-    engine.surroundings = {
+    engine.environment = {
       nowUs: () => recordOnTape(this.#execution?.tape.clockUs, this.#nowUs()),
       randomByte: () => recordOnTape(this.#execution?.tape.randomBytes, host.draw(256)),
       ask: (question) => {
@@ -104,7 +113,7 @@ export class Server {
   }
 
   /** Resets the connection of the next commit. */
-  cutNextCommit(moment: CommitMoment): void {
+  loseNextCommit(moment: CommitMoment): void {
     this.#pendingCommitFault = moment;
   }
 
@@ -113,9 +122,9 @@ export class Server {
   /**
    * Serves a connection. The listener must allow half-open connections, so that statements sent before a FIN still run.
    */
-  accept(socket: Socket, secure: (plain: Socket) => Socket): void {
+  accept(socket: Socket, upgradeToTls: (plain: Socket) => Socket): void {
     readStartup(socket, {
-      secure,
+      upgradeToTls,
       onStartup: (...startup) => this.#open(...startup),
       onCancel: (pid) => {
         this.#cancel([...this.#sessions].find((session) => session.pid === pid));
@@ -125,16 +134,22 @@ export class Server {
   }
 
   #open(socket: Socket, parameters: ReadonlyMap<string, string>, rest: Buffer): void {
-    if (parameters.has('replication')) return this.#failNotSimulated('A connection for replication', SHARED_SESSION_REASON);
+    if (parameters.has('replication'))
+      return this.#failNotSimulated('A connection for replication', SHARED_SESSION_REASON);
     const session = new Session(++this.#database.lastPid, socket, new Settings(this.#database.engine, parameters));
     this.#sessions.add(session);
-    const reported = [...this.#database.reported].map(([name, value]) =>
+    const reported = [...this.#database.reportedSettings].map(([name, value]) =>
       message('S', name, session.settings.get(name.toLowerCase()) ?? value),
     );
-    session.answer([message('R', 0), ...reported, message('K', session.pid, 0), message('Z', Buffer.from('I'))]);
+    session.queueResponses([
+      message('R', 0),
+      ...reported,
+      message('K', session.pid, 0),
+      message('Z', Buffer.from('I')),
+    ]);
     session.flush();
     const receive = (bytes: Buffer): void => {
-      session.cancelLimit?.();
+      session.cancelIdleTimeout?.();
       session.receive(bytes, this.#host.here());
       this.#enqueue(session);
       this.#work();
@@ -157,11 +172,12 @@ export class Server {
     if (!this.#sessions.delete(session)) return;
     this.#scheduler.remove(session);
     session.close(last);
-    session.releases++;
+    session.lockReleaseCount++;
     const transaction = this.#transactions.get(session);
     this.#transactions.delete(session);
     if (transaction !== undefined) {
-      if (transaction.status !== 'I') this.#host.here()?.({ type: 'command', target: CLOSED_CONNECTION_TARGET, data: 'ROLLBACK' });
+      if (transaction.status !== 'I')
+        this.#host.here()?.({ type: 'command', target: CLOSED_CONNECTION_TARGET, data: 'ROLLBACK' });
       this.#deferred.push(() => this.#multiplexer.release(transaction));
     }
     if (transaction === this.#running) {
@@ -211,10 +227,10 @@ export class Server {
     this.#lastSession = session;
     const suspended = this.#transactions.get(session);
     const transaction = suspended ?? new Transaction(session);
-    const { texts, isSynced } = session.upcoming();
+    const { texts, isSynced } = session.peekStatements();
     if (texts.some(mayLockTables)) this.#multiplexer.guardTables(transaction);
     transaction.changesSettings ||= this.#database.hidesSet;
-    transaction.written = this.#pendingCommitFault === 'after' ? this.#countWriteTransactions() : null;
+    transaction.writeCountAtStart = this.#pendingCommitFault === 'after' ? this.#countWriteTransactions() : null;
     this.#transactions.set(session, transaction);
     this.#running = transaction;
     if (suspended !== undefined) {
@@ -233,7 +249,7 @@ export class Server {
     const isCut = ending === 'commit' && this.#pendingCommitFault === 'before';
     const divergence = this.#multiplexer.resume(transaction, isCut ? 'rollback' : ending);
     if (divergence === null) return;
-    if (isSerializationFailure(divergence.answer)) transaction.pendingFailure = divergence.answer;
+    if (isSerializationFailure(divergence.errorResponse)) transaction.pendingFailure = divergence.errorResponse;
     else {
       this.#failNotSimulated('A transaction that stays open while other connections work', divergence.message);
       this.#close(transaction.session, null);
@@ -274,7 +290,7 @@ export class Server {
   /** Handles the connection's messages up to the next `ReadyForQuery`, and sends the responses. */
   #serveRequest(transaction: Transaction): void {
     const { session } = transaction;
-    if (this.#multiplexer.hasUnguardedTables(transaction) && session.upcoming().texts.some(mayLockTables)) {
+    if (this.#multiplexer.hasUnguardedTables(transaction) && session.peekStatements().texts.some(mayLockTables)) {
       this.#suspend(transaction, null);
       if (!session.isClosed) this.#activate(session);
       return;
@@ -285,8 +301,12 @@ export class Server {
       if (this.#running !== transaction) return;
     }
     const isOver = isReady && transaction.status === 'I';
-    const { sleptUs, written, hasFailed } = transaction;
-    const commits = isOver && !hasFailed && (transaction.commits || (written !== null && written !== this.#countWriteTransactions()));
+    const { sleptUs, writeCountAtStart, hasFailed } = transaction;
+    const commits =
+      isOver &&
+      !hasFailed &&
+      (transaction.isCommitting ||
+        (writeCountAtStart !== null && writeCountAtStart !== this.#countWriteTransactions()));
     transaction.sleptUs = 0;
     transaction.lastActiveUs = this.#host.nowUs();
     if (isOver) this.#end(transaction);
@@ -305,15 +325,16 @@ export class Server {
   /** Returns whether the connection is ready for a new query after this message. */
   #handle(transaction: Transaction, request: Received): boolean {
     const { session } = transaction;
-    const statement = session.statementOf(request);
+    const statement = session.getStatement(request);
     const text = (request.type === 'Q' || request.type === 'E' ? statement?.text : undefined) ?? '';
     if (request.type === 'X') this.#close(session, []);
-    else if (!'QPBDECHS'.includes(request.type)) this.#close(session, [fatalError('08P01', 'invalid frontend message type')]);
+    else if (!'QPBDECHS'.includes(request.type))
+      this.#close(session, [fatalError('08P01', 'invalid frontend message type')]);
     else if (text !== '') this.#beforeStatement(transaction, statement as Statement, request);
     if (this.#running !== transaction) return false;
     const mayWrite = text !== '' && this.#database.routines.mayWrite(text);
     if (mayWrite) this.#multiplexer.onWrite(transaction);
-    const execution: Execution = { transaction, tape: emptyTape(), effects: [], blocked: null };
+    const execution: Execution = { transaction, tape: emptyTape(), effects: [], blockedOn: null };
     const all = this.#execute(execution, request, text);
     if (all === null) return false;
     const answers = all.filter(({ type }) => type !== 'A');
@@ -321,7 +342,7 @@ export class Server {
     const { tape, effects } = execution;
     transaction.record({
       message: request,
-      definition: session.definitionOf(request),
+      definition: session.getDefinition(request),
       text,
       mayWrite,
       answers,
@@ -329,10 +350,11 @@ export class Server {
       effects,
     });
     const isReady = answers.some(({ type }) => type === 'Z');
-    if ('QS'.includes(request.type) && !isReady) this.#failNotSimulated('A statement that ends PGlite', statement?.text);
+    if ('QS'.includes(request.type) && !isReady)
+      this.#failNotSimulated('A statement that ends PGlite', statement?.text);
     if (statement !== null) this.#afterStatement(transaction, statement, answers);
     session.clearWait();
-    session.answer(answers);
+    session.queueResponses(answers);
     if (statement !== null && (text !== '' || answers.some(({ type }) => type === 'E'))) {
       request.did?.(toStoryAction(statement, answers));
     }
@@ -347,7 +369,7 @@ export class Server {
     if (doom !== null && 'QPBE'.includes(request.type)) {
       transaction.pendingFailure = null;
       // A `COMMIT` that fails ends its transaction.
-      if (parseTransactionEnd(session.statementOf(request)?.text ?? '') === 'commit') this.#multiplexer.rollBack();
+      if (parseTransactionEnd(session.getStatement(request)?.text ?? '') === 'commit') this.#multiplexer.rollBack();
       return replaceError(engine.exchange([request.type === 'Q' ? FAILING_QUERY : FAILING_MESSAGE]), doom);
     }
     const { locks } = session;
@@ -358,7 +380,7 @@ export class Server {
       this.#close(session, [TERMINATED]);
       return null;
     }
-    if (execution.blocked === null && engine.awaited === null) return answers;
+    if (execution.blockedOn === null && engine.awaitedLock === null) return answers;
     const error = session.wait?.error;
     if (error != null) return replaceError(answers, errorResponse(error.slice(0, 5), error.slice(5)));
     session.locks = locks;
@@ -377,8 +399,8 @@ export class Server {
       this.#failNotSimulated(unsupported, SHARED_SESSION_REASON);
       return this.#close(transaction.session, null);
     }
-    transaction.commits = willCommit(statement.text, transaction.status !== 'I' || transaction.hasBegun);
-    if (!transaction.commits || this.#pendingCommitFault !== 'before') return;
+    transaction.isCommitting = willCommit(statement.text, transaction.status !== 'I' || transaction.hasBegun);
+    if (!transaction.isCommitting || this.#pendingCommitFault !== 'before') return;
     did?.({ ...toStoryAction(statement, []), error: 'a lost connection' });
     this.#injectLostCommit(transaction.session, 'before');
   }
@@ -401,7 +423,7 @@ export class Server {
     }
     transaction.trackLocks(text, tags, error !== undefined);
     if (tags.length === 0) return;
-    database.routines.learn(text);
+    database.routines.addDefinitions(text);
     transaction.isPinned ||= database.routines.hasHiddenEffects(text);
     database.hidesSet ||= hidesSet(text);
     const sets = tags.some((tag) => /^(?:RE)?SET$/.test(tag)) && /set\s+(?!local\b|transaction\b)/i.test(text);
@@ -410,7 +432,8 @@ export class Server {
       for (const name of findCustomSettingNames(text)) database.customNames.add(name);
     }
     this.#mayHaveLeftovers ||= /\b(?:temp|temporary|pg_temp|hold)\b/i.test(text);
-    if (tags.some((tag) => tag.endsWith('LISTEN'))) transaction.channels = applyListenStatements(transaction.channels, text);
+    if (tags.some((tag) => tag.endsWith('LISTEN')))
+      transaction.channels = applyListenStatements(transaction.channels, text);
   }
 
   #end(transaction: Transaction): void {
@@ -433,7 +456,7 @@ export class Server {
       const [channel] = readCString(body.subarray(4));
       for (const listener of this.#sessions) {
         if (!listener.channels.has(channel)) continue;
-        listener.answer([message('A', session.pid, body.subarray(4))]);
+        listener.queueResponses([message('A', session.pid, body.subarray(4))]);
         if (listener.pause === null && listener !== session) listener.flush();
       }
     }
@@ -449,7 +472,7 @@ export class Server {
     const limitMs = Number(session.settings.get('idle_in_transaction_session_timeout'));
     if (!(limitMs > 0) || session.inbox.length > 0 || session.isClosed) return;
     const error = fatalError('25P03', 'terminating connection due to idle-in-transaction timeout');
-    session.cancelLimit = this.#schedule(1_000 * limitMs, () => this.#close(session, [error]));
+    session.cancelIdleTimeout = this.#schedule(1_000 * limitMs, () => this.#close(session, [error]));
   }
 
   // ── Waits for locks ─────────────────────────────────────────────────────────────────────────────────────────────
@@ -458,10 +481,10 @@ export class Server {
    * Starts a lock wait. The engine cannot pause mid-statement, so the statement was cancelled and is retried
    * afterwards.
    */
-  #block({ transaction, blocked }: Execution, request: Received): void {
+  #block({ transaction, blockedOn }: Execution, request: Received): void {
     const { session } = transaction;
-    const { awaited } = this.#database.engine;
-    const statement = session.statementOf(request) ?? { text: 'COMMIT', values: [] };
+    const { awaitedLock } = this.#database.engine;
+    const statement = session.getStatement(request) ?? { text: 'COMMIT', values: [] };
     const timeouts = this.#suspend(transaction, statement.text);
     if (session.isClosed) return;
     session.inbox.unshift(request);
@@ -469,23 +492,23 @@ export class Server {
     session.flush();
     if (session.wait === null) {
       request.did?.({ ...toStoryAction(statement, []), result: 'nothing yet: the lock is taken' });
-      const limit = getWaitTimeout(blocked?.timeouts ?? timeouts);
+      const limit = getWaitTimeout(blockedOn?.timeouts ?? timeouts);
       const cancelTimers =
         limit === null ? [] : [this.#schedule(1_000 * limit.ms, () => this.#endWait(session, limit.error))];
       session.wait = { holders: () => [], error: null, cancelTimers };
     }
-    if (blocked !== null) session.wait.holders = () => findAdvisoryHolders(this.#sessions, blocked.lock, session);
-    else if (awaited !== null) {
+    if (blockedOn !== null) session.wait.holders = () => findAdvisoryHolders(this.#sessions, blockedOn.lock, session);
+    else if (awaitedLock !== null) {
       const holders = this.#multiplexer
-        .holdersOf(awaited)
+        .findLockHolders(awaitedLock)
         .map((holder) => holder.session)
         .filter((holder) => holder !== session);
       if (holders.length === 0) {
         this.#failNotSimulated('A wait for this kind of lock', SHARED_SESSION_REASON);
         return this.#close(session, null);
       }
-      const releases = holders.map((holder) => holder.releases);
-      session.wait.holders = () => holders.filter((it, at) => !it.isClosed && it.releases === releases[at]);
+      const releases = holders.map((holder) => holder.lockReleaseCount);
+      session.wait.holders = () => holders.filter((it, at) => !it.isClosed && it.lockReleaseCount === releases[at]);
     }
     const checkDeadlock = (): void => void (isDeadlocked(session) && this.#endWait(session, DEADLOCK));
     session.wait.cancelTimers.push(this.#schedule(DEADLOCK_TIMEOUT_US, checkDeadlock));

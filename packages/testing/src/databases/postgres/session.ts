@@ -1,7 +1,15 @@
 /** One connection: its socket, its pending messages and its PostgreSQL session state. */
 import type { Socket } from 'node:net';
 import type { ReportAction } from '../../runtime/host.ts';
-import { encodeMessages, parseErrorFields, type Message, message, parseMessages, parseValues, readCString } from './messages.ts';
+import {
+  encodeMessages,
+  type Message,
+  message,
+  parseErrorFields,
+  parseMessages,
+  parseValues,
+  readCString,
+} from './messages.ts';
 import type { Settings } from './settings.ts';
 
 /** A statement as the program sent it. */
@@ -48,9 +56,9 @@ export class Session {
   wasDisplaced = false;
   isClosed = false;
   /** How many times the session has released row or table locks. */
-  releases = 0;
+  lockReleaseCount = 0;
   /** Cancels the timer for `idle_in_transaction_session_timeout`. */
-  cancelLimit: (() => void) | null = null;
+  cancelIdleTimeout: (() => void) | null = null;
   readonly #socket: Socket;
   #unread: Buffer = Buffer.alloc(0);
   #outbox: Message[] = [];
@@ -72,7 +80,7 @@ export class Session {
     this.inbox = this.inbox.concat(messages.map((each) => ({ ...each, did })));
   }
 
-  answer(messages: readonly Message[]): void {
+  queueResponses(messages: readonly Message[]): void {
     for (const each of messages) this.#outbox.push(each);
   }
 
@@ -87,7 +95,7 @@ export class Session {
   close(last: readonly Message[] | null): void {
     this.isClosed = true;
     this.clearWait();
-    this.cancelLimit?.();
+    this.cancelIdleTimeout?.();
     if (this.#socket.destroyed) return;
     if (last === null) this.#socket.resetAndDestroy();
     else this.#socket.end(encodeMessages([...this.#outbox, ...last]));
@@ -108,16 +116,16 @@ export class Session {
   /** Releases the locks that end when a transaction finishes or fails. */
   releaseTransactionLocks(): void {
     this.locks = this.locks.filter(({ scope }) => scope === 'session');
-    this.releases++;
+    this.lockReleaseCount++;
   }
 
   /**
    * Returns the SQL of the pending messages up to the next `Query` or `Sync`, and whether such a message has arrived.
    */
-  upcoming(): { readonly texts: string[]; readonly isSynced: boolean } {
+  peekStatements(): { readonly texts: string[]; readonly isSynced: boolean } {
     const end = this.inbox.findIndex(({ type }) => type === 'Q' || type === 'S');
     const messages = end < 0 ? this.inbox : this.inbox.slice(0, end + 1);
-    // A `Bind` or `Execute` may refer to a pending `Parse`, whose statement `statementOf` does not know yet.
+    // A `Bind` or `Execute` may refer to a pending `Parse`, whose statement `getStatement` does not know yet.
     const parsedNames = new Set<string>();
     const texts = messages.flatMap((each, index) => {
       const [name, rest] = readCString(each.body);
@@ -126,18 +134,18 @@ export class Session {
         each.type === 'B'
           ? parsedNames.has(readCString(rest)[0])
           : each.type === 'E' && messages.slice(0, index).some(({ type }) => type === 'B');
-      return isKnown ? [] : (this.statementOf(each)?.text ?? []);
+      return isKnown ? [] : (this.getStatement(each)?.text ?? []);
     });
     return { texts, isSynced: end >= 0 };
   }
 
   /** Returns the definition of the statement that a `Bind` message names. */
-  definitionOf({ type, body }: Message): Buffer | undefined {
+  getDefinition({ type, body }: Message): Buffer | undefined {
     return type === 'B' ? this.#definitions.get(readCString(readCString(body)[1])[0]) : undefined;
   }
 
   /** Returns the statement that a message prepares, binds or runs, or null. */
-  statementOf({ type, body }: Message): Statement | null {
+  getStatement({ type, body }: Message): Statement | null {
     const [name, rest] = readCString(body);
     if (type === 'Q') return { text: name, values: [] };
     if (type === 'P') return { text: readCString(rest)[0], values: [] };
@@ -145,7 +153,7 @@ export class Session {
     if (type !== 'B') return null;
     const [, formats] = readCString(rest);
     const values = formats.length < 2 ? [] : parseValues(formats.subarray(2 + 2 * formats.readUInt16BE(0)));
-    return { text: readCString(this.definitionOf({ type, body }) ?? Buffer.alloc(0))[0], values };
+    return { text: readCString(this.getDefinition({ type, body }) ?? Buffer.alloc(0))[0], values };
   }
 
   /**
@@ -162,7 +170,7 @@ export class Session {
       if (responses.some((answer) => answer.type === '1')) this.#definitions.set(first, rest);
     } else if (type === 'B') {
       const [name, values] = readCString(rest);
-      this.#portals.set(first, this.statementOf(given) as Statement);
+      this.#portals.set(first, this.getStatement(given) as Statement);
       responses = send([message(type, first, this.#getEngineName(name), values)]);
     } else if ((type === 'D' || type === 'C') && first.startsWith('S')) {
       responses = send([message(type, `S${this.#getEngineName(first.slice(1))}`)]);
@@ -185,7 +193,9 @@ export class Session {
   }
 
   #restoreClientNames({ type, body }: Message): Message {
-    const restoredText = body.toString().replace(/"polder_\d+_(\d+)"/g, (_, index) => `"${this.#names[Number(index)]}"`);
+    const restoredText = body
+      .toString()
+      .replace(/"polder_\d+_(\d+)"/g, (_, index) => `"${this.#names[Number(index)]}"`);
     return { type, body: Buffer.from(restoredText) };
   }
 }
@@ -197,7 +207,8 @@ export function toStoryAction({ text, values }: Statement, responses: readonly M
   const data = `${text.replace(/\s+/g, ' ').trim()}${given === '' ? '' : ` with ${given}`}`;
   const action = { type: 'command', target: 'PostgreSQL', data } as const;
   const error = responses.find(({ type }) => type === 'E');
-  if (error !== undefined) return { ...action, error: `${parseErrorFields(error)['C']} ${parseErrorFields(error)['M']}` };
+  if (error !== undefined)
+    return { ...action, error: `${parseErrorFields(error)['C']} ${parseErrorFields(error)['M']}` };
   const rows = responses.filter(({ type }) => type === 'D');
   const rowTexts = rows.slice(0, MAX_STORY_ROWS).map(({ body }) => `(${parseValues(body).map(valueText).join(', ')})`);
   if (rows.length > MAX_STORY_ROWS) rowTexts.push(`and ${rows.length - MAX_STORY_ROWS} more rows`);

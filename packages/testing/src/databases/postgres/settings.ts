@@ -3,7 +3,7 @@
  * which is swapped between transactions.
  */
 import type { Engine } from './engine.ts';
-import { parseErrorFields, quoteLiteral, type Message, message, parseValues } from './messages.ts';
+import { type Message, message, parseErrorFields, parseValues, quoteLiteral } from './messages.ts';
 
 /** The parameters that PostgreSQL reports to each new connection. */
 const REPORTED_PARAMETERS = `application_name client_encoding DateStyle default_transaction_read_only in_hot_standby
@@ -15,13 +15,13 @@ export const AS_SUPERUSER = 'set session authorization postgres;reset role;reset
 /** An error from one of the simulator's internal statements. */
 export class SqlError extends Error {
   readonly code: string;
-  readonly answer: Message;
+  readonly response: Message;
 
   constructor(answer: Message) {
     const { C: code = '', M: sentence } = parseErrorFields(answer);
     super(sentence);
     this.code = code;
-    this.answer = answer;
+    this.response = answer;
   }
 }
 

@@ -32,7 +32,9 @@ export function findUnsupported(sql: string, hasGuards: boolean): string | undef
 /** Whether the statements end with a commit, or write outside a transaction. */
 export function willCommit(sql: string, isInTransaction: boolean): boolean {
   const withoutComments = sql.replace(COMMENTS, ' ');
-  const isWrite = /^\s*(?:insert|update|delete|merge|call|with\b.*\b(?:insert|update|delete))\b/is.test(withoutComments);
+  const isWrite = /^\s*(?:insert|update|delete|merge|call|with\b.*\b(?:insert|update|delete))\b/is.test(
+    withoutComments,
+  );
   return /(?:^|;)\s*(?:commit|end)(?:\s+\w+)?[\s;]*$/i.test(withoutComments) || (isWrite && !isInTransaction);
 }
 
@@ -101,7 +103,7 @@ export function parseSavepointCommand(sql: string): { readonly verb: string; rea
 export class Routines {
   readonly #definitions = new Map<string, string>();
 
-  learn(sql: string): void {
+  addDefinitions(sql: string): void {
     if (!/\b(?:function|procedure)\b/i.test(sql)) return;
     for (const { text } of splitStatements(sql)) {
       const name = ROUTINE_NAME.exec(text)?.[1]?.toLowerCase();
@@ -128,12 +130,16 @@ export class Routines {
 
   /** Whether the statements call a routine that runs `SET` or `NOTIFY`, whose effects no lock or write reveals. */
   hasHiddenEffects(sql: string): boolean {
-    return this.#findReachableRoutines(sql).some((text) => /(?:\b(?:begin|then|else|loop)|[;$'])\s*(?:set|notify)\s/i.test(text));
+    return this.#findReachableRoutines(sql).some((text) =>
+      /(?:\b(?:begin|then|else|loop)|[;$'])\s*(?:set|notify)\s/i.test(text),
+    );
   }
 
   /** Whether the statements try to take a lock without waiting (`NOWAIT`, `SKIP LOCKED`, `pg_try_advisory_*`). */
   probesLocks(sql: string): boolean {
-    return [sql, ...this.#findReachableRoutines(sql)].some((text) => /\b(?:nowait\b|skip\s+locked\b|pg_try_advisory_)/i.test(text));
+    return [sql, ...this.#findReachableRoutines(sql)].some((text) =>
+      /\b(?:nowait\b|skip\s+locked\b|pg_try_advisory_)/i.test(text),
+    );
   }
 
   /** Returns the definitions of the routines that the statements call, directly or not. */

@@ -3,7 +3,7 @@ import type { Socket } from 'node:net';
 
 export interface StartupHandler {
   /** Wraps a socket in TLS. */
-  secure(plain: Socket): Socket;
+  upgradeToTls(plain: Socket): Socket;
   /** Takes over the socket. `rest` are the bytes that followed the startup message. */
   onStartup(socket: Socket, parameters: ReadonlyMap<string, string>, rest: Buffer): void;
   onCancel(pid: number): void;
@@ -25,7 +25,7 @@ export function readStartup(socket: Socket, handler: StartupHandler): void {
     buffered = buffered.subarray(length);
     if (code === STARTUP.kerberos) return void socket.write('N');
     socket.off('data', onData).off('end', onEnd);
-    if (code === STARTUP.tls) return void socket.write('S', () => readStartup(handler.secure(socket), handler));
+    if (code === STARTUP.tls) return void socket.write('S', () => readStartup(handler.upgradeToTls(socket), handler));
     if (code >> 16 === STARTUP.protocol3 >> 16) return handler.onStartup(socket, parseParameters(body), buffered);
     socket.end();
     if (code === STARTUP.cancel && body.length >= 4) handler.onCancel(body.readInt32BE(0));

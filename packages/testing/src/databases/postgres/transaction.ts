@@ -3,7 +3,7 @@
  * suspended and later replayed from that log.
  */
 import type { Message } from './messages.ts';
-import { type Lock, type Session, getCommandTags } from './session.ts';
+import { getCommandTags, type Lock, type Session } from './session.ts';
 import { splitStatements } from './sql-script.ts';
 import { parseSavepointCommand } from './sql-text.ts';
 
@@ -66,12 +66,12 @@ export class Transaction {
   changesSettings = false;
   terminatesItself = false;
   /** Whether the current statement commits changes. */
-  commits = false;
+  isCommitting = false;
   /**
    * The engine's count of write transactions when this transaction acquired it. Set only if a lost-commit fault is
    * pending.
    */
-  written: string | null = null;
+  writeCountAtStart: string | null = null;
   /** Total `pg_sleep` time since the last response. */
   sleptUs = 0;
   /** Whether the transaction has committed and continued, as with `COMMIT AND CHAIN`. If so, it cannot be replayed. */
@@ -83,7 +83,7 @@ export class Transaction {
   /**
    * The kind of request that has already pre-empted the transaction. Further requests of that kind do not wait for it.
    */
-  overtakenBy: 'nothing' | 'urgent' | 'all' = 'nothing';
+  preemptedBy: 'nothing' | 'urgent' | 'all' = 'nothing';
   /** The serialization failure from its replay, which its next statement receives. */
   pendingFailure: Message | null = null;
   /** The open savepoints, each with the advisory locks held when it was created. */
@@ -131,11 +131,11 @@ export class Transaction {
   #releaseToSavepoint(): void {
     const retained = this.#savepoints.at(-1)?.locks ?? [];
     this.session.locks = this.session.locks.filter((lock) => lock.scope === 'session' || retained.includes(lock));
-    this.session.releases++;
+    this.session.lockReleaseCount++;
   }
 
   /** The index of the first log entry after the last `ReadyForQuery`. */
-  get unsyncedFrom(): number {
+  get firstUnsyncedIndex(): number {
     return 1 + this.log.findLastIndex((entry) => !isStep(entry) || statusAfter(entry) !== undefined);
   }
 }
@@ -149,7 +149,10 @@ export function statusAfter({ answers }: Step): string | undefined {
 /** Whether an entry may have taken a snapshot or a lock. This includes failed statements. */
 export function isQuery(entry: LogEntry): boolean {
   if (!isStep(entry)) return false;
-  return entry.answers.some(({ type }) => type === 'E') || getCommandTags(entry.answers).some((tag) => !CONTROL_TAG.test(tag));
+  return (
+    entry.answers.some(({ type }) => type === 'E') ||
+    getCommandTags(entry.answers).some((tag) => !CONTROL_TAG.test(tag))
+  );
 }
 
 /** Drops the queries from log entries, keeping only `BEGIN`, settings, savepoints and notifications. */

@@ -1,20 +1,20 @@
 /** The hash, list and set commands. */
 import {
+  addFloats,
+  addInt64,
   Blocked,
   type Call,
   type Commands,
   failArity,
   failSyntax,
   parseDouble,
-  addFloats,
-  parseInteger,
   parseInt64,
+  parseInteger,
   parseNonNegative,
-  toPairs,
   parseScanArguments,
-  toSliceBounds,
-  addInt64,
   parseTimeout,
+  toPairs,
+  toSliceBounds,
 } from './command.ts';
 import { fail, NONE, OK, type Reply } from './resp.ts';
 
@@ -37,7 +37,10 @@ export const HASHES: Commands = {
     4,
     (call, key, field, text) => {
       const step = parseInt64(text);
-      const sum = addInt64(parseInt64(call.db.read(key, 'hash').get(field) ?? '0', 'hash value is not an integer'), step);
+      const sum = addInt64(
+        parseInt64(call.db.read(key, 'hash').get(field) ?? '0', 'hash value is not an integer'),
+        step,
+      );
       setFields(call, key, [field, String(sum)]);
       return sum;
     },
@@ -93,7 +96,11 @@ export const LISTS: Commands = {
   brpop: [-3, createBlockingPopHandler('brpop', 'right')],
   lmove: [5, (call, from, to, out, into) => move(call, from, to, parseListEnd(out), parseListEnd(into))],
   rpoplpush: [3, (call, from, to) => move(call, from, to, 'right', 'left')],
-  blmove: [6, (call, from, to, out, into, time) => move(call, from, to, parseListEnd(out), parseListEnd(into), parseTimeout(time))],
+  blmove: [
+    6,
+    (call, from, to, out, into, time) =>
+      move(call, from, to, parseListEnd(out), parseListEnd(into), parseTimeout(time)),
+  ],
   brpoplpush: [4, (call, from, to, time) => move(call, from, to, 'right', 'left', parseTimeout(time))],
   llen: [2, ({ db }, key) => db.read(key, 'list').length],
   lindex: [3, ({ db }, key, at) => db.get(key, 'list')?.at(parseInteger(at)) ?? null],
@@ -221,7 +228,8 @@ function findElementPosition({ db }: Call, key: string, item: string, ...options
     }
   }
   const list = db.read(key, 'list');
-  const isWithinMaxLength = (at: number): boolean => maxLength === 0 || (rank < 0 ? list.length - 1 - at : at) < maxLength;
+  const isWithinMaxLength = (at: number): boolean =>
+    maxLength === 0 || (rank < 0 ? list.length - 1 - at : at) < maxLength;
   const found = findPositions(list, item, rank < 0)
     .filter(isWithinMaxLength)
     .slice(Math.abs(rank) - 1);
@@ -245,7 +253,10 @@ export const SETS: Commands = {
   smembers: [2, ({ db }, key) => ({ type: 'set', items: listMembers(db.read(key, 'set')) })],
   sismember: [3, ({ db }, key, member) => Number(db.read(key, 'set').has(member))],
   smismember: [-3, ({ db }, key, ...members) => members.map((member) => Number(db.read(key, 'set').has(member)))],
-  sscan: [-3, ({ db }, key, ...args) => ['0', listMembers(db.read(key, 'set')).filter(parseScanArguments(args).matches)]],
+  sscan: [
+    -3,
+    ({ db }, key, ...args) => ['0', listMembers(db.read(key, 'set')).filter(parseScanArguments(args).matches)],
+  ],
   smove: [
     4,
     (call, from, to, member) => {
@@ -262,7 +273,7 @@ export const SETS: Commands = {
     (call, key, ...rest) => {
       if (rest.length > 1) failSyntax();
       const members = pickRandomMembers(call, key, parseNonNegative(rest[0] ?? '1'));
-      call.logged = ['srem', key, ...members];
+      call.aofCommand = ['srem', key, ...members];
       removeFrom(call, key, 'set', members);
       return rest.length === 0 ? (members[0] ?? null) : { type: 'set', items: members };
     },
@@ -275,7 +286,9 @@ export const SETS: Commands = {
       return rest.length === 0 ? (members[0] ?? null) : members;
     },
   ],
-  ...Object.fromEntries(Object.entries(COMBINATIONS).flatMap(([name, how]) => Object.entries(createSetOperation(name, how)))),
+  ...Object.fromEntries(
+    Object.entries(COMBINATIONS).flatMap(([name, how]) => Object.entries(createSetOperation(name, how))),
+  ),
 };
 
 function addMembers({ db }: Call, key: string, ...members: string[]): number {

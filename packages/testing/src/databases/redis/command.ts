@@ -14,7 +14,7 @@ export interface Call {
    * The command to write to the append-only file if data changes. A randomized command must substitute a deterministic
    * one.
    */
-  logged: readonly string[];
+  aofCommand: readonly string[];
 }
 
 /** The result of a blocking command, which waits until one of these keys holds a value of this kind. */
@@ -75,7 +75,10 @@ export function parseInteger(text: string | undefined, errorMessage?: string): n
   return Number(parseInt64(text, errorMessage));
 }
 
-export function parseNonNegative(text: string | undefined, errorMessage = 'value is out of range, must be positive'): number {
+export function parseNonNegative(
+  text: string | undefined,
+  errorMessage = 'value is out of range, must be positive',
+): number {
   const value = parseInteger(text, errorMessage);
   return value < 0 ? fail(errorMessage) : value;
 }
@@ -137,7 +140,10 @@ export function toSliceBounds(first: number, last: number, length: number): [num
 }
 
 export function toPairs<Item>(items: readonly Item[]): [Item, Item][] {
-  return Array.from({ length: items.length >> 1 }, (_, index) => [items[2 * index] as Item, items[2 * index + 1] as Item]);
+  return Array.from({ length: items.length >> 1 }, (_, index) => [
+    items[2 * index] as Item,
+    items[2 * index + 1] as Item,
+  ]);
 }
 
 /** Compiles a glob pattern with `*`, `?`, `[a-z]` and `\` into a predicate. */

@@ -2,7 +2,13 @@
 import { readFileSync } from 'node:fs';
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { hasRealRedis, type TestConnection, startSimulatedRedis, startRealRedis, type TestServer } from './real.test-support.ts';
+import {
+  hasRealRedis,
+  startRealRedis,
+  startSimulatedRedis,
+  type TestConnection,
+  type TestServer,
+} from './real.test-support.ts';
 import { type Change, COMMANDS } from './server.ts';
 
 /** The first letters of keys for strings, hashes, lists, sets, sorted sets and streams. */
@@ -71,8 +77,12 @@ function arbitraryCommand(shapes: string): fc.Arbitrary<string[]> {
   const arbitraryWords = (text: string): fc.Arbitrary<string[]> =>
     fc.tuple(...text.split(' ').map((word) => fc.constantFrom(...(CHOICES[word] ?? [word]))));
   const arbitraryPart = (part: string): fc.Arbitrary<string[]> =>
-    part.startsWith('[') ? fc.oneof(fc.constant<string[]>([]), arbitraryWords(part.slice(1, -1))) : arbitraryWords(part);
-  const all = shapes.split(/\||\n +/).map((shape) => fc.tuple(...(shape.match(/\[.*?\]|\S+/g) ?? []).map(arbitraryPart)));
+    part.startsWith('[')
+      ? fc.oneof(fc.constant<string[]>([]), arbitraryWords(part.slice(1, -1)))
+      : arbitraryWords(part);
+  const all = shapes
+    .split(/\||\n +/)
+    .map((shape) => fc.tuple(...(shape.match(/\[.*?\]|\S+/g) ?? []).map(arbitraryPart)));
   return fc.oneof(...all).map((parts) => parts.flat());
 }
 
@@ -128,7 +138,8 @@ async function runSteps(side: TestServer, version: string, steps: string): Promi
   for (const step of steps.split(/\||\n +/)) {
     const words = step.split(' ');
     const connection = connections[/^\d/.test(step) ? Number(words.shift()) - 1 : 0] as TestConnection;
-    if (words[0] !== '&') replies.push([step, await (words[0] === '?' ? connection.reply() : connection.ask(...words))]);
+    if (words[0] !== '&')
+      replies.push([step, await (words[0] === '?' ? connection.reply() : connection.ask(...words))]);
     else if (blocked.has(connection)) connection.send(words.slice(1));
     else {
       connection.send(['PING'], words.slice(1));
@@ -205,7 +216,14 @@ describe.skipIf(!hasRealRedis)("the simulated Redis replies like Debian's redis-
       arbitraryCommand(shapes),
     ]),
     ['of all kinds', arbitraryCommand(everything)],
-    ['in transactions', fc.oneof(arbitraryCommand(TRANSACTIONS), arbitraryCommand(withOrderedReplies), arbitraryCommand(withOrderedReplies))],
+    [
+      'in transactions',
+      fc.oneof(
+        arbitraryCommand(TRANSACTIONS),
+        arbitraryCommand(withOrderedReplies),
+        arbitraryCommand(withOrderedReplies),
+      ),
+    ],
     ['in scripts', arbitraryCommand(everything).map((words) => ['EVAL', PCALL_SCRIPT, '0', ...words])],
   ];
 
@@ -213,7 +231,10 @@ describe.skipIf(!hasRealRedis)("the simulated Redis replies like Debian's redis-
     const connection = real.connect();
     const sequences = fc.array(command, { maxLength: 200, size: 'max' });
     const property = fc.asyncProperty(fc.constantFrom('2', '3'), sequences, async (version, sequence) => {
-      const [simulated, commands] = [(await startSimulatedRedis()).connect(), [['FLUSHALL'], ...sequence, ['DISCARD'], ['UNWATCH']]];
+      const [simulated, commands] = [
+        (await startSimulatedRedis()).connect(),
+        [['FLUSHALL'], ...sequence, ['DISCARD'], ['UNWATCH']],
+      ];
       for (const each of [simulated, connection]) await each.ask('HELLO', version);
       expect(await sendAll(simulated, commands)).toEqual(await sendAll(connection, commands));
     });
@@ -228,15 +249,18 @@ describe.skipIf(!hasRealRedis)("the simulated Redis replies like Debian's redis-
 });
 
 test('replaying the persisted changes restores the same data', async () => {
-  const nondeterministic = 'SPOP $t|XADD $x * a b|SET $s a PX $count|PEXPIRE $any $count|SELECT 1|SELECT 0|SELECT 0|FLUSHDB';
-  const plainCommand = fc.oneof(arbitraryCommand(Object.values(COMMAND_TEMPLATES).join('|')), arbitraryCommand(`${nondeterministic}|SADD $t $name $name`));
+  const nondeterministic =
+    'SPOP $t|XADD $x * a b|SET $s a PX $count|PEXPIRE $any $count|SELECT 1|SELECT 0|SELECT 0|FLUSHDB';
+  const plainCommand = fc.oneof(
+    arbitraryCommand(Object.values(COMMAND_TEMPLATES).join('|')),
+    arbitraryCommand(`${nondeterministic}|SADD $t $name $name`),
+  );
   const command = fc.oneof(
     plainCommand,
     plainCommand.map((words) => ['EVAL', PCALL_SCRIPT, '0', ...words]),
   );
-  const readTemplates = 'PEXPIRETIME $|GET $|HGETALL $|LRANGE $ 0 -1|SMEMBERS $|ZRANGE $ 0 -1 WITHSCORES|XRANGE $ - +'.split(
-    '|',
-  );
+  const readTemplates =
+    'PEXPIRETIME $|GET $|HGETALL $|LRANGE $ 0 -1|SMEMBERS $|ZRANGE $ 0 -1 WITHSCORES|XRANGE $ - +'.split('|');
   const keys = ['k', 'f', 'lex', ...KINDS.flatMap((kind) => [`${kind}1`, `${kind}2`])];
   const all = keys.flatMap((key) => readTemplates.map((reading) => reading.replace('$', key).split(' ')));
   const dump = [['SELECT', '0'], ...all, ['SELECT', '1'], ...all];

@@ -23,7 +23,7 @@ export interface StreamEntry {
 export interface Stream {
   entries: StreamEntry[];
   lastId: bigint;
-  added: number;
+  addedCount: number;
 }
 
 interface Values {
@@ -48,7 +48,7 @@ const EMPTY_VALUE_FACTORIES: { readonly [K in Kind]: () => Values[K] } = {
   hash: () => new Map(),
   set: () => new Set(),
   zset: () => ({ scores: new Map(), order: [] }),
-  stream: () => ({ entries: [], lastId: 0n, added: 0 }),
+  stream: () => ({ entries: [], lastId: 0n, addedCount: 0 }),
 };
 
 /** The callbacks that a database needs from its server. */

@@ -61,7 +61,8 @@ function encodeJson(value: LuaValue): string {
   if (length > 10 && length > 2 * value.size) raise('Cannot serialise table: excessively sparse array');
   if (length > 0) return `[${toArray(value, length).map(encodeJson).join(',')}]`;
   const fields = [...value].map(([key, item]) => {
-    if (typeof key === 'number' || typeof key === 'string') return `${encodeJson(toStringArgument(key, 'encode'))}:${encodeJson(item)}`;
+    if (typeof key === 'number' || typeof key === 'string')
+      return `${encodeJson(toStringArgument(key, 'encode'))}:${encodeJson(item)}`;
     return raise(`Cannot serialise ${key instanceof Map ? 'table' : typeof key}: table key must be a number or string`);
   });
   return `{${fields.join(',')}}`;
@@ -118,7 +119,8 @@ function packValue(value: LuaValue): string {
   }
   if (!(value instanceof Map)) return '\xc0';
   const { size } = value;
-  if (getArrayLength(value) === size) return packHeader(size, 0x90, 15, 0xdc) + toArray(value, size).map(packValue).join('');
+  if (getArrayLength(value) === size)
+    return packHeader(size, 0x90, 15, 0xdc) + toArray(value, size).map(packValue).join('');
   return packHeader(size, 0x80, 15, 0xde) + [...value].flat().map(packValue).join('');
 }
 

@@ -90,7 +90,10 @@ export async function startRealRedis(): Promise<TestServer> {
  * Starts the simulated server outside the simulator. By default it uses the real clock, and its timers fire
  * immediately.
  */
-export async function startSimulatedRedis(overrides: Partial<ServerEnvironment> = {}, persistedChanges: readonly Change[] = []): Promise<TestServer> {
+export async function startSimulatedRedis(
+  overrides: Partial<ServerEnvironment> = {},
+  persistedChanges: readonly Change[] = [],
+): Promise<TestServer> {
   const setTimer: ServerEnvironment['setTimer'] = (_afterUs, onExpired) => {
     const immediate = setImmediate(onExpired);
     return () => clearImmediate(immediate);

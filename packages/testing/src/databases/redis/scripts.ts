@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { type Commands, failArity, parseInteger, throwNotSimulated } from './command.ts';
 import { type Functions, LuaError, type LuaValue, toLuaTable } from './lua.ts';
 import { LIBRARIES } from './lua-libraries.ts';
-import { fail, formatNumber, OK, toResp2, type Reply, ReplyError, status } from './resp.ts';
+import { fail, formatNumber, OK, type Reply, ReplyError, status, toResp2 } from './resp.ts';
 import type { SessionCall } from './session.ts';
 
 export const SCRIPTS: Commands<SessionCall> = {
@@ -107,7 +107,8 @@ function toReply(value: LuaValue): Reply {
   if (typeof error === 'string') return { type: 'error', text: error };
   if (typeof ok === 'string') return status(ok);
   const typedField = ['double', 'map', 'set', 'big_number', 'verbatim_string'].find((field) => value.has(field));
-  if (typedField !== undefined) throwNotSimulated(`A Redis script that returns a table with the field \`${typedField}\``);
+  if (typedField !== undefined)
+    throwNotSimulated(`A Redis script that returns a table with the field \`${typedField}\``);
   const items: Reply[] = [];
   while (value.has(items.length + 1)) items.push(toReply(value.get(items.length + 1) as LuaValue));
   return items;

@@ -6,7 +6,7 @@ import { HASHES, LISTS, SETS } from './collections.ts';
 import { Blocked, type Commands, failArity, throwNotSimulated } from './command.ts';
 import { Database, type DatabaseOwner } from './database.ts';
 import type { Lua } from './lua.ts';
-import { decode, fail, NONE, type Reply, ReplyError, status, parseCommand } from './resp.ts';
+import { decode, fail, NONE, parseCommand, type Reply, ReplyError, status } from './resp.ts';
 import { SCRIPTS } from './scripts.ts';
 import { CONNECTION, type Peer, SERVER, Session, type SessionCall, type SharedState } from './session.ts';
 import { SORTED_SETS } from './sorted-sets.ts';
@@ -164,14 +164,14 @@ export class Server {
       session,
       nowMs: this.#nowMs,
       draw: this.#environment.draw,
-      logged: words,
+      aofCommand: words,
       perform: (inner, isScript) => this.#performInside(session, inner, isScript),
     };
     try {
       if (!hasValidArity(words)) failArity(name.toLowerCase());
       const result = getCommand(name)[1](call, ...args);
       // A script or transaction is not logged itself: its inner commands were logged, and have cleared the flag.
-      if (this.#hasChanged) this.#changes.push([this.#nowMs, db.number, ...call.logged]);
+      if (this.#hasChanged) this.#changes.push([this.#nowMs, db.number, ...call.aofCommand]);
       return result;
     } catch (error) {
       if (error instanceof ReplyError) return { type: 'error', text: error.message };

@@ -1,5 +1,5 @@
 /** The state of one connection, and the commands that affect it: the handshake, transactions and subscriptions. */
-import { type Call, type Commands, failArity, compileGlob, parseInteger, throwNotSimulated } from './command.ts';
+import { type Call, type Commands, compileGlob, failArity, parseInteger, throwNotSimulated } from './command.ts';
 import type { Database } from './database.ts';
 import type { Lua } from './lua.ts';
 import { encode, fail, NONE, OK, type Reply, status, type Version } from './resp.ts';
@@ -43,7 +43,7 @@ export class Session {
   /** Set after `MULTI`. A command with the wrong number of arguments makes the transaction abort. */
   transaction: { readonly queued: (readonly string[])[]; isAborted: boolean } | null = null;
   watched: (readonly [Database, string])[] = [];
-  hasWatchedChange = false;
+  hasWatchedKeyChanged = false;
   isClosing = false;
 
   constructor(id: number, peer: Peer) {
@@ -56,7 +56,7 @@ export class Session {
   }
 
   onChange(db: Database, key: string): void {
-    this.hasWatchedChange ||= this.watched.some((each) => each[0] === db && each[1] === key);
+    this.hasWatchedKeyChanged ||= this.watched.some((each) => each[0] === db && each[1] === key);
   }
 
   /** Buffers a reply until the next `flush`. */
@@ -201,7 +201,7 @@ function watch({ session, db }: SessionCall, ...keys: string[]): Reply {
 
 function unwatch(session: Session): Reply {
   session.watched = [];
-  session.hasWatchedChange = false;
+  session.hasWatchedKeyChanged = false;
   return OK;
 }
 
@@ -209,11 +209,11 @@ function execute({ session, perform }: SessionCall): Reply {
   const { queued, isAborted } = session.transaction ?? fail('EXEC without MULTI');
   // A watched key that has expired meanwhile counts as changed.
   for (const [db, key] of session.watched) db.find(key);
-  const { hasWatchedChange } = session;
+  const { hasWatchedKeyChanged } = session;
   session.transaction = null;
   unwatch(session);
   if (isAborted) fail('Transaction discarded because of previous errors.', 'EXECABORT');
-  return hasWatchedChange ? NONE : queued.map((words) => perform(words, false));
+  return hasWatchedKeyChanged ? NONE : queued.map((words) => perform(words, false));
 }
 
 // ── Subscriptions ─────────────────────────────────────────────────────────────────────────────────────────────────
@@ -224,7 +224,10 @@ function createSubscriptionHandler(
   action: 'add' | 'delete',
 ): Commands<SessionCall>[string][1] {
   return ({ session }, ...given) => {
-    const createConfirmation = (name: string | null): Reply => ({ type: 'push', items: [command, name, session.subscriptions] });
+    const createConfirmation = (name: string | null): Reply => ({
+      type: 'push',
+      items: [command, name, session.subscriptions],
+    });
     const replies = (given.length > 0 ? given : [...session[kind]]).map((name) => {
       session[kind][action](name);
       return createConfirmation(name);

@@ -7,13 +7,13 @@ import {
   parseDouble,
   parseInteger,
   parseNonNegative,
-  toPairs,
   parseScanArguments,
-  toSliceBounds,
   parseTimeout,
+  toPairs,
+  toSliceBounds,
 } from './command.ts';
 import type { ScoredMember, SortedSet } from './database.ts';
-import { double, fail, NONE, formatNumber, type Reply } from './resp.ts';
+import { double, fail, formatNumber, NONE, type Reply } from './resp.ts';
 
 /** Whether the bounds of a range are ranks, scores or member names. */
 type RangeKind = 'rank' | 'score' | 'lex';
@@ -125,7 +125,8 @@ function getRank({ db }: Call, key: string, member: string, isReversed: boolean)
 /** Returns a predicate for one bound of a range. `side` is 1 for the lower bound, and -1 for the upper bound. */
 function parseBound(by: 'score' | 'lex', text: string, side: 1 | -1): (item: ScoredMember) => boolean {
   const isOpen = text.startsWith('(');
-  const isWithinBound = <Type>(value: Type, limit: Type): boolean => (value === limit ? !isOpen : value > limit === side > 0);
+  const isWithinBound = <Type>(value: Type, limit: Type): boolean =>
+    value === limit ? !isOpen : value > limit === side > 0;
   if (by === 'score') {
     const limit = parseDouble(text.slice(Number(isOpen)) || '0', 'min or max is not a float');
     return ({ score }) => isWithinBound(score, limit);
@@ -136,7 +137,14 @@ function parseBound(by: 'score' | 'lex', text: string, side: 1 | -1): (item: Sco
 }
 
 /** Returns the members between two bounds. */
-function selectRange({ db }: Call, key: string, by: RangeKind, from: string, to: string, isReversed = false): ScoredMember[] {
+function selectRange(
+  { db }: Call,
+  key: string,
+  by: RangeKind,
+  from: string,
+  to: string,
+  isReversed = false,
+): ScoredMember[] {
   const getOrdered = (): ScoredMember[] => {
     const { order } = db.read(key, 'zset');
     return isReversed ? order.toReversed() : order;

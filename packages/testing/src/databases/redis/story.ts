@@ -14,9 +14,9 @@ const SHORT_SHA_CHARACTERS = 7;
 /** One member's end of a connection on which commands have been seen. */
 interface Endpoint {
   /** Whether all commands so far belong to the handshake. */
-  isGreeting: boolean;
+  isInHandshake: boolean;
   /** The number of outstanding replies to handshake commands. */
-  greetings: number;
+  pendingHandshakeReplies: number;
   /** Whether this end sends or receives the commands. */
   readonly commands: SocketAction['action'];
   /** The buffered start of an incomplete message, for each direction. */
@@ -34,19 +34,28 @@ export class RespDecoder {
     const name = action === 'send' ? route : route.split(' ').reverse().join(' ');
     const bytes = Buffer.from(data).toString('latin1');
     if (!this.#endpoints.has(name) && /^\*\d+\r\n\$\d+\r\n[a-z]+\r\n/i.test(bytes)) {
-      this.#endpoints.set(name, { isGreeting: true, greetings: 0, commands: action, rest: { send: '', receive: '' } });
+      this.#endpoints.set(name, {
+        isInHandshake: true,
+        pendingHandshakeReplies: 0,
+        commands: action,
+        rest: { send: '', receive: '' },
+      });
     }
     const endpoint = this.#endpoints.get(name);
     if (endpoint === undefined) return socketAction;
     const descriptions: string[] = [];
     endpoint.rest[action] += bytes;
-    for (let message = decode(endpoint.rest[action], 0); message !== 'short'; message = decode(endpoint.rest[action], 0)) {
+    for (
+      let message = decode(endpoint.rest[action], 0);
+      message !== 'short';
+      message = decode(endpoint.rest[action], 0)
+    ) {
       endpoint.rest[action] = message === 'wrong' ? '' : endpoint.rest[action].slice(message.end);
       if (message === 'wrong') return socketAction;
       const words = action === endpoint.commands ? parseCommand(message) : null;
-      if (words !== null) endpoint.isGreeting &&= HANDSHAKE.test(words[0] ?? '');
-      if (words !== null && endpoint.isGreeting) endpoint.greetings++;
-      else if (words === null && endpoint.greetings > 0) endpoint.greetings--;
+      if (words !== null) endpoint.isInHandshake &&= HANDSHAKE.test(words[0] ?? '');
+      if (words !== null && endpoint.isInHandshake) endpoint.pendingHandshakeReplies++;
+      else if (words === null && endpoint.pendingHandshakeReplies > 0) endpoint.pendingHandshakeReplies--;
       else descriptions.push(words === null ? formatReply(message) : formatCommand(words));
     }
     return descriptions.length === 0 ? null : { ...socketAction, data: descriptions.join('; ') };

@@ -111,7 +111,7 @@ function add(call: Call, key: string, ...args: string[]): Reply {
     fail('The ID specified in XADD is equal or smaller than the target stream top item');
   }
   if (id > MAX_ID) fail('The stream has exhausted the last possible ID, unable to add more items');
-  stream.entries.push({ id, fields, number: stream.added++ });
+  stream.entries.push({ id, fields, number: stream.addedCount++ });
   stream.lastId = id;
   call.db.store(key, 'stream', stream);
   removeEntries(call, key, trimming?.(stream) ?? []);
@@ -121,7 +121,8 @@ function add(call: Call, key: string, ...args: string[]): Reply {
 function parseBound(text: string, isStart: boolean): bigint {
   if (text === '-' || text === '+') return text === '-' ? 0n : MAX_ID;
   const isExclusive = text.startsWith('(');
-  const id = parseId(text.slice(Number(isExclusive)), isStart ? 0n : MAX_ID_PART) + (isExclusive ? (isStart ? 1n : -1n) : 0n);
+  const id =
+    parseId(text.slice(Number(isExclusive)), isStart ? 0n : MAX_ID_PART) + (isExclusive ? (isStart ? 1n : -1n) : 0n);
   return id >= 0n && id <= MAX_ID ? id : fail(`invalid ${isStart ? 'start' : 'end'} ID for the interval`);
 }
 
@@ -153,7 +154,9 @@ function read({ db }: Call, ...args: string[]): Reply | Blocked {
     const after = args[index] === '$' ? lastId : parseId(args[index] as string);
     return { key, after, found: entries.filter(({ id }) => id > after).slice(0, count || Infinity) };
   });
-  const pairs = streamReads.flatMap(({ key, found }): [Reply, Reply][] => (found.length > 0 ? [[key, toReply(found)]] : []));
+  const pairs = streamReads.flatMap(({ key, found }): [Reply, Reply][] =>
+    found.length > 0 ? [[key, toReply(found)]] : [],
+  );
   if (pairs.length > 0) return { type: 'streams', pairs };
   if (timeoutMs === null) return NONE;
   const retry = (key: string): string[] => {

@@ -1,17 +1,17 @@
 /** The string commands, and the generic key commands. */
 import {
+  addFloats,
+  addInt64,
   type Call,
   type Commands,
+  compileGlob,
   failArity,
   failSyntax,
-  addFloats,
-  compileGlob,
-  parseInteger,
   parseInt64,
-  toPairs,
+  parseInteger,
   parseScanArguments,
+  toPairs,
   toSliceBounds,
-  addInt64,
 } from './command.ts';
 import type { Entry } from './database.ts';
 import { fail, OK, type Reply, status } from './resp.ts';
@@ -102,7 +102,9 @@ function parseExpiry({ nowMs }: Call, unit: string, text: string, command: strin
 }
 
 function parsePositiveExpiry(call: Call, unit: string, text: string, command: string): number {
-  return parseInt64(text) > 0n ? parseExpiry(call, unit, text, command) : fail(`invalid expire time in '${command}' command`);
+  return parseInt64(text) > 0n
+    ? parseExpiry(call, unit, text, command)
+    : fail(`invalid expire time in '${command}' command`);
 }
 
 /**

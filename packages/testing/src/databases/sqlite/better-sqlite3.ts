@@ -3,7 +3,15 @@
  * validates options, and implements `transaction` and `pragma`.
  */
 import { NotSimulated } from '../../node/not-simulated.ts';
-import { Connection, unsupportedFeatureError, OPEN, type Opener, type Statement, toSqlValue, type Value } from './connection.ts';
+import {
+  Connection,
+  OPEN,
+  type Opener,
+  type Statement,
+  toSqlValue,
+  unsupportedFeatureError,
+  type Value,
+} from './connection.ts';
 import { getCodeName } from './result-codes.ts';
 
 const BUSY = 'This database connection is busy executing a query';
@@ -52,7 +60,10 @@ class Database {
   #isBusy = false;
   #isUnsafe = false;
 
-  constructor(connect: Connect, ...[path, name, memory, readonly, mustExist, timeoutMs, log, content, fd]: OpenArguments) {
+  constructor(
+    connect: Connect,
+    ...[path, name, memory, readonly, mustExist, timeoutMs, log, content, fd]: OpenArguments
+  ) {
     if (typeof fd === 'number') throwNotSimulated('Opening a file descriptor');
     this.name = name;
     this.memory = memory;
@@ -79,7 +90,7 @@ class Database {
 
   prepare(sql: unknown, database: object, isPragma: boolean, isExplained = false): PreparedStatement {
     const source = requireString(sql);
-    this.require(isPragma ? 'write' : 'read');
+    this.assertAvailableFor(isPragma ? 'write' : 'read');
     const { statement, rest } = rejectLimitClause(source, () => this.connection.prepare(source));
     if (statement === null) throw new RangeError('The supplied SQL string contains no statements');
     if (rest.replace(NO_STATEMENT, '') !== '') {
@@ -90,26 +101,26 @@ class Database {
 
   exec(sql: unknown): void {
     const source = requireString(sql);
-    this.require('write');
+    this.assertAvailableFor('write');
     this.busy(() => rejectLimitClause(source, () => this.connection.exec(source, (statement) => this.log(statement))));
   }
 
   close(): void {
     if (!this.open) return;
-    this.require('alone');
+    this.assertAvailableFor('alone');
     this.connection.close();
   }
 
   serialize(schema: string): Buffer {
-    this.require('alone');
+    this.assertAvailableFor('alone');
     return this.connection.serialize(schema);
   }
 
   backup(_database: object, schema: string, path: string): object {
-    this.require('read');
+    this.assertAvailableFor('read');
     const copy = this.#connect(path, OPEN.readWrite | OPEN.create, 0).copy(this.connection, schema, 'main');
     const transfer = (pages: number): object => {
-      this.require('read');
+      this.assertAvailableFor('read');
       const { totalPages, remainingPages } = copy.transfer(pages);
       return { totalPages, remainingPages };
     };
@@ -121,7 +132,13 @@ class Database {
     this.connection.defineFunction(definition, (values) => write(compute(...values.map(read))));
   }
 
-  aggregate(start: unknown, step: Callback, inverse: Callback | null, result: Callback | null, ...functionArguments: FunctionArguments): void {
+  aggregate(
+    start: unknown,
+    step: Callback,
+    inverse: Callback | null,
+    result: Callback | null,
+    ...functionArguments: FunctionArguments
+  ): void {
     const { definition, read, write } = this.#parseDefinition(functionArguments);
     const wrapStep = (act: Callback) => (total: unknown, values: Value[]) => {
       const next = act(total, ...values.map(read));
@@ -140,7 +157,7 @@ class Database {
   }
 
   unsafeMode(...args: unknown[]): void {
-    if (!this.open) this.require('read');
+    if (!this.open) this.assertAvailableFor('read');
     this.#isUnsafe = parseToggle(args);
     this.connection.set('defensive', !this.#isUnsafe);
   }
@@ -154,7 +171,7 @@ class Database {
   }
 
   /** Throws unless the connection is free for this kind of work. Open iterators allow only reads. */
-  require(work: 'read' | 'write' | 'alone'): void {
+  assertAvailableFor(work: 'read' | 'write' | 'alone'): void {
     if (!this.open) throw new TypeError('The database connection is not open');
     const conflictsWithIterators = work === 'alone' || (work === 'write' && !this.#isUnsafe);
     if (this.#isBusy || (conflictsWithIterators && this.iterators > 0)) throw new TypeError(BUSY);
@@ -176,7 +193,7 @@ class Database {
   }
 
   #parseDefinition([name, arity, safe, deterministic, directOnly]: FunctionArguments) {
-    this.require('alone');
+    this.assertAvailableFor('alone');
     const keepsBigInts = safe === 2 ? this.hasSafeIntegers : safe === 1;
     const write = (value: unknown): Value => {
       const stored = toSqlValue(value ?? null);
@@ -270,7 +287,7 @@ class PreparedStatement {
     };
     const next = (): IteratorResult<unknown> => {
       if (state === 'over') return end();
-      db.require('read');
+      db.assertAvailableFor('read');
       try {
         const row = db.busy(step);
         return row === undefined ? end() : { value: this.#shapeRows([row])[0], done: false };
@@ -311,7 +328,7 @@ class PreparedStatement {
 
   columns(): object[] {
     this.#requireReader('columns');
-    this.#db.require('read');
+    this.#db.assertAvailableFor('read');
     return this.#statement.columns;
   }
 
@@ -324,9 +341,9 @@ class PreparedStatement {
   }
 
   #requireIdle(work: 'read' | 'write'): void {
-    this.#db.require('read');
+    this.#db.assertAvailableFor('read');
     if (this.#isIterating) throw new TypeError('This statement is busy executing a query');
-    this.#db.require(work);
+    this.#db.assertAvailableFor(work);
   }
 
   #reshape(shape: Shape, args: readonly unknown[]): this {
@@ -387,7 +404,8 @@ function bindAll(statement: Statement, args: readonly unknown[]): void {
     else if (isPlain(argument as object)) {
       if (isNamed) throw new TypeError('You cannot specify named parameters in two different objects');
       isNamed = true;
-      for (const [at, name] of parameters.entries()) if (name !== null) bind(at, getNamedValue(argument as object, name));
+      for (const [at, name] of parameters.entries())
+        if (name !== null) bind(at, getNamedValue(argument as object, name));
     } else if (hasNames) throw new TypeError('Named parameters can only be passed within plain objects');
     else bind(unnamed.shift(), argument);
   }

@@ -73,7 +73,7 @@ export function createOpener({ host, network, handles }: Context, kernel: Kernel
     if (vfs !== undefined) return { vfs, user };
     vfs = instances.get(network) ?? new Vfs();
     instances.set(network, vfs);
-    handles.add({ keepsAlive: () => false, release: () => vfs?.forget(user) });
+    handles.add({ keepsAlive: () => false, release: () => vfs?.releaseLocks(user) });
     return { vfs, user };
   };
 }
@@ -109,14 +109,14 @@ export class Connection implements Caller {
     this.#driver = driver;
     this.busyTimeoutMs = timeoutMs;
     this.#name = posix.basename(path) || 'a temporary database';
-    const code = engine.lend(path, (name) => this.#callSqlite('open_v2', name, engine.out, flags, 0));
+    const code = engine.withCopy(path, (name) => this.#callSqlite('open_v2', name, engine.out, flags, 0));
     this.db = engine.bytes.readInt32LE(engine.out);
     if (code !== OK) {
       const error = this.#error();
       this.close();
       throw error;
     }
-    this.#path = this.pathOf('main');
+    this.#path = this.getPath('main');
     engine.call('busy_timeout', this.db, timeoutMs);
     // The WebAssembly build has a larger default page size than the native ones.
     this.#runUnreported('PRAGMA page_size = 4096');
@@ -135,7 +135,7 @@ export class Connection implements Caller {
    */
   withoutWaiting<T>(act: () => T): { readonly result?: T; readonly error: Error | null; readonly wouldWaitMs: number } {
     // SQLite does not call the handler if waiting would be a deadlock.
-    this.#busyHandler ||= this.engine.pointerTo('iii', () => {
+    this.#busyHandler ||= this.engine.createFunctionPointer('iii', () => {
       this.#hasWaited = true;
       return 0;
     });
@@ -149,8 +149,10 @@ export class Connection implements Caller {
   }
 
   /** Returns the file of an attached database, or null. */
-  pathOf(schema: string): string | null {
-    return this.engine.text(this.engine.lend(schema, (name) => this.engine.call('db_filename', this.db, name))) || null;
+  getPath(schema: string): string | null {
+    return (
+      this.engine.text(this.engine.withCopy(schema, (name) => this.engine.call('db_filename', this.db, name))) || null
+    );
   }
 
   set(setting: keyof typeof SETTINGS, isOn: boolean): void {
@@ -159,7 +161,7 @@ export class Connection implements Caller {
 
   /** Compiles the first statement in `sql`. `statement` is null if `sql` contains only comments. */
   prepare(sql: string): { readonly statement: Statement | null; readonly rest: string } {
-    return this.engine.lend(ENCODING_PRAGMA.test(sql) ? "SELECT 'UTF-8' AS encoding" : sql, (text) => {
+    return this.engine.withCopy(ENCODING_PRAGMA.test(sql) ? "SELECT 'UTF-8' AS encoding" : sql, (text) => {
       const { statement, rest } = this.#compile(text);
       return { statement, rest: this.engine.text(rest) ?? '' };
     });
@@ -170,7 +172,7 @@ export class Connection implements Caller {
    * statement.
    */
   exec(sql: string, before?: (statement: Statement) => void, progress = { offset: 0 }): void {
-    this.engine.lend(sql, (text) => {
+    this.engine.withCopy(sql, (text) => {
       for (let next = this.#compile(text + progress.offset); next.statement !== null; next = this.#compile(next.rest)) {
         try {
           before?.(next.statement);
@@ -220,11 +222,16 @@ export class Connection implements Caller {
       if (error !== null && (code !== ROW || after === 'end')) throw error;
       if (this.#steps > steps) this.onStep('return');
       if (commandAction !== null)
-        did?.({ ...commandAction, ...this.#describeOutcome(statement, rows, changes ?? 0), ...(error && { error: error.message }) });
+        did?.({
+          ...commandAction,
+          ...this.#describeOutcome(statement, rows, changes ?? 0),
+          ...(error && { error: error.message }),
+        });
       return rows;
     } catch (error) {
       this.reset(statement);
-      if (commandAction !== null) did?.({ ...commandAction, error: error instanceof Error ? error.message : String(error) });
+      if (commandAction !== null)
+        did?.({ ...commandAction, error: error instanceof Error ? error.message : String(error) });
       throw error;
     } finally {
       this.#reportInterrupted = outer;
@@ -258,7 +265,7 @@ export class Connection implements Caller {
 
   serialize(schema: string): Buffer {
     const { engine } = this;
-    const address = engine.lend(schema, (name) => this.#callSqlite('serialize', this.db, name, engine.out, 0));
+    const address = engine.withCopy(schema, (name) => this.#callSqlite('serialize', this.db, name, engine.out, 0));
     const length = Number(engine.bytes.readBigInt64LE(engine.out));
     if (address === 0 && length !== 0) throw this.#error();
     const bytes = Buffer.from(engine.bytes.subarray(address, address + length));
@@ -270,8 +277,9 @@ export class Connection implements Caller {
     const [address, length] = [this.engine.store(bytes), BigInt(bytes.length)];
     // The flags are FREEONCLOSE, RESIZEABLE and optionally READONLY.
     const flags = 1 | 2 | (isReadOnly ? 4 : 0);
-    const load = (name: number): number => this.#callSqlite('deserialize', this.db, name, address, length, length, flags);
-    if (this.engine.lend(schema, load) !== OK) throw this.#error();
+    const load = (name: number): number =>
+      this.#callSqlite('deserialize', this.db, name, address, length, length, flags);
+    if (this.engine.withCopy(schema, load) !== OK) throw this.#error();
   }
 
   /**
@@ -280,7 +288,9 @@ export class Connection implements Caller {
    */
   copy(source: Connection, from: string, to: string) {
     const { engine } = this;
-    const copy = engine.lend(to, (a) => engine.lend(from, (b) => this.#callSqlite('backup_init', this.db, a, source.db, b)));
+    const copy = engine.withCopy(to, (a) =>
+      engine.withCopy(from, (b) => this.#callSqlite('backup_init', this.db, a, source.db, b)),
+    );
     if (copy === 0) throw this.#error();
     return {
       transfer: (pages: number) => {
@@ -301,7 +311,9 @@ export class Connection implements Caller {
   // ── User-defined functions ──────────────────────────────────────────────────────────────────────────────────────
 
   defineFunction(definition: Definition, compute: (values: Value[]) => Value): void {
-    const call = this.#callback('viii', (context, values) => writeValue(this.engine, 'result', [context], compute(values)));
+    const call = this.#callback('viii', (context, values) =>
+      writeValue(this.engine, 'result', [context], compute(values)),
+    );
     this.#define('create_function_v2', definition, [call, 0, 0, 0]);
   }
 
@@ -331,15 +343,21 @@ export class Connection implements Caller {
     this.#define('create_window_function', definition, [createStepCallback(step), final, ...window, 0]);
   }
 
-  #define(apiFunction: string, { name, arity, deterministic, directOnly }: Definition, pointers: readonly number[]): void {
+  #define(
+    apiFunction: string,
+    { name, arity, deterministic, directOnly }: Definition,
+    pointers: readonly number[],
+  ): void {
     const flags = 1 | (deterministic ? 0x800 : 0) | (directOnly ? 0x80000 : 0);
-    const code = this.engine.lend(name, (text) => this.#callSqlite(apiFunction, this.db, text, arity, flags, 0, ...pointers));
+    const code = this.engine.withCopy(name, (text) =>
+      this.#callSqlite(apiFunction, this.db, text, arity, flags, 0, ...pointers),
+    );
     if (code !== OK) throw this.#error();
   }
 
   #callback(signature: string, act: (context: number, values: Value[]) => void): number {
     const { engine } = this;
-    return engine.pointerTo(signature, (context: number, count: number = 0, first: number = 0) => {
+    return engine.createFunctionPointer(signature, (context: number, count: number = 0, first: number = 0) => {
       try {
         const addresses = Array.from({ length: count }, (_, i) => engine.bytes.readInt32LE(first + 4 * i));
         const values = addresses.map((address) => readValue(engine, 'value', [address]));
@@ -376,10 +394,10 @@ export class Connection implements Caller {
    */
   #callSqlite(name: string, ...args: (number | bigint)[]): number {
     const [vfs, { kernel, host }] = [this.#vfs, this.user];
-    const [{ caller, thrown: outer }, { did }] = [vfs, kernel];
+    const [{ caller, thrown: outer }, { reportAction }] = [vfs, kernel];
     vfs.caller = this;
     vfs.thrown = null;
-    kernel.did = createInternalReporter(host);
+    kernel.reportAction = createInternalReporter(host);
     try {
       const result = this.engine.call(name, ...args);
       const thrown = vfs.thrown as Vfs['thrown'];
@@ -388,7 +406,7 @@ export class Connection implements Caller {
     } finally {
       vfs.caller = caller;
       vfs.thrown = outer;
-      kernel.did = did;
+      kernel.reportAction = reportAction;
     }
   }
 
@@ -402,7 +420,7 @@ export class Connection implements Caller {
 
   /** Runs a statement without reporting it to the story. Returns whether it succeeded. */
   #runUnreported(sql: string): boolean {
-    return this.engine.lend(sql, (text) => this.#callSqlite('exec', this.db, text, 0, 0, 0)) === OK;
+    return this.engine.withCopy(sql, (text) => this.#callSqlite('exec', this.db, text, 0, 0, 0)) === OK;
   }
 
   #error(): Error {
@@ -412,18 +430,27 @@ export class Connection implements Caller {
     return this.#driver.errorOf(this.engine.call('extended_errcode', this.db), message);
   }
 
-  #describeOutcome(statement: Statement, rows: readonly Value[][], changesBefore: number): { readonly result?: string } {
+  #describeOutcome(
+    statement: Statement,
+    rows: readonly Value[][],
+    changesBefore: number,
+  ): { readonly result?: string } {
     const { names } = statement;
     if (names.length === 0) {
       const changes = this.totalChanges === changesBefore ? 0n : this.lastWrite.changes;
       const writes = /^\s*(?:insert|update|delete|replace)\b/i.test(statement.sql);
       return writes ? { result: `${changes} ${changes === 1n ? 'change' : 'changes'}` } : {};
     }
-    const formatValue = (value: Value): string => (value instanceof Uint8Array ? `[${value.length} bytes]` : String(value));
-    const texts = rows.slice(0, MAX_REPORTED_ROWS).map((row) => row.map((it, i) => `${names[i]}: ${formatValue(it)}`).join(', '));
+    const formatValue = (value: Value): string =>
+      value instanceof Uint8Array ? `[${value.length} bytes]` : String(value);
+    const texts = rows
+      .slice(0, MAX_REPORTED_ROWS)
+      .map((row) => row.map((it, i) => `${names[i]}: ${formatValue(it)}`).join(', '));
     const shown = texts.map((text) => `{${text}}`).join(' ');
     const isTruncated = rows.length > MAX_REPORTED_ROWS || shown.length > MAX_REPORTED_CHARACTERS;
-    return { result: isTruncated ? `${shown.slice(0, MAX_REPORTED_CHARACTERS)}… (${rows.length} in all)` : shown || 'no row' };
+    return {
+      result: isTruncated ? `${shown.slice(0, MAX_REPORTED_CHARACTERS)}… (${rows.length} in all)` : shown || 'no row',
+    };
   }
 }
 
@@ -547,7 +574,7 @@ function writeValue(engine: Engine, to: 'bind' | 'result', targetArgs: readonly 
   else if (typeof value === 'number') engine.call(`${to}_double`, ...targetArgs, value);
   else {
     const name = `${to}_${typeof value === 'string' ? 'text' : 'blob'}`;
-    engine.lend(value, (address) => engine.call(name, ...targetArgs, address, Buffer.byteLength(value), TRANSIENT));
+    engine.withCopy(value, (address) => engine.call(name, ...targetArgs, address, Buffer.byteLength(value), TRANSIENT));
   }
 }
 

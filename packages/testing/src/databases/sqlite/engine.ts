@@ -57,7 +57,9 @@ export class Engine {
       _localtime_js: (seconds: bigint, address: number) => this.#localTime(seconds, address),
     };
     // The remaining imports are used only by SQLite's built-in file systems.
-    const imports = new Proxy(providedImports, { get: (_, name) => Reflect.get(providedImports, name) ?? rejectFileSystem });
+    const imports = new Proxy(providedImports, {
+      get: (_, name) => Reflect.get(providedImports, name) ?? rejectFileSystem,
+    });
     this.#exports = new Wasm.Instance(compiledModule, { env: imports, wasi_snapshot_preview1: imports }).exports;
     Reflect.apply(this.#exports['__wasm_call_ctors'] as never, null, []);
     this.call('initialize');
@@ -96,7 +98,7 @@ export class Engine {
   }
 
   /** Copies `data` into SQLite's memory, calls `callback` with its address, and frees the copy. */
-  lend<Result>(data: string | Uint8Array, callback: (address: number) => Result): Result {
+  withCopy<Result>(data: string | Uint8Array, callback: (address: number) => Result): Result {
     const address = this.store(data);
     try {
       return callback(address);
@@ -114,7 +116,7 @@ export class Engine {
    * Returns a C function pointer for `callback`, which must not throw. The signature lists the result and then the
    * parameters: `i` for i32, `j` for i64, and `v` for void.
    */
-  pointerTo(signature: string, callback: Callback): number {
+  createFunctionPointer(signature: string, callback: Callback): number {
     if (!adapters.has(signature)) adapters.set(signature, new Wasm.Module(encodeAdapterModule(signature)));
     const { f } = new Wasm.Instance(adapters.get(signature), { m: { f: callback } }).exports;
     return (this.#exports['__indirect_function_table'] as unknown as Table).grow(1, f);
@@ -158,7 +160,8 @@ function readWasmBinary(): Uint8Array {
 /** Encodes `(module (import "m" "f" (func …)) (export "f" (func 0)))`. */
 function encodeAdapterModule(signature: string): Uint8Array {
   const withLength = (items: readonly number[]): number[] => [items.length, ...items];
-  const types = (letters: string): number[] => withLength(Array.from(letters, (letter) => (letter === 'j' ? 0x7e : 0x7f)));
+  const types = (letters: string): number[] =>
+    withLength(Array.from(letters, (letter) => (letter === 'j' ? 0x7e : 0x7f)));
   const [m, f] = [withLength([0x6d]), withLength([0x66])];
   return Uint8Array.from([
     ...[0, 0x61, 0x73, 0x6d, 1, 0, 0, 0],

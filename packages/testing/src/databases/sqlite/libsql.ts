@@ -139,7 +139,11 @@ function bindParameters(prepared: PreparedStatement, bindings: Bindings): Statem
   return statement;
 }
 
-function toRow(prepared: PreparedStatement, values: readonly Value[], convertBlob: (bytes: Uint8Array) => unknown): object {
+function toRow(
+  prepared: PreparedStatement,
+  values: readonly Value[],
+  convertBlob: (bytes: Uint8Array) => unknown,
+): object {
   const row = values.map((value) => {
     if (value instanceof Uint8Array) return convertBlob(value);
     return typeof value === 'bigint' && !prepared.hasSafeIntegers ? Number(value) : value;

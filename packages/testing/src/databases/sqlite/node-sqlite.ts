@@ -2,7 +2,15 @@
 import { fileURLToPath } from 'node:url';
 import { nodeError } from '../../node/errors.ts';
 import { type Exports, NotSimulated } from '../../node/not-simulated.ts';
-import { Connection, type Definition, OPEN, type Opener, type Statement, toSqlValue, type Value } from './connection.ts';
+import {
+  Connection,
+  type Definition,
+  OPEN,
+  type Opener,
+  type Statement,
+  toSqlValue,
+  type Value,
+} from './connection.ts';
 
 const ERROR_RANGE = 25;
 const NAME_PREFIX = /^[:$@]/;
@@ -109,7 +117,7 @@ class Database {
   }
 
   location(name: unknown = 'main'): string | null {
-    return getConnection(this).pathOf(requireString('dbName', name));
+    return getConnection(this).getPath(requireString('dbName', name));
   }
 
   function(name: unknown, ...rest: unknown[]): void {
@@ -122,7 +130,12 @@ class Database {
 
   aggregate(name: unknown, options: Options): void {
     const connection = getConnection(this);
-    const { start, step, inverse, result } = options as { start: unknown; step: Callback; inverse?: Callback; result?: Callback };
+    const { start, step, inverse, result } = options as {
+      start: unknown;
+      step: Callback;
+      inverse?: Callback;
+      result?: Callback;
+    };
     if (start === undefined) throw invalidArgumentError('options.start', 'a function or a primitive value');
     if (typeof step !== 'function') throw invalidArgumentError('options.step', 'a function');
     const { definition, read } = parseDefinition(name, options, Math.max(1, step.length, inverse?.length ?? 0) - 1);
@@ -264,7 +277,8 @@ class StatementSync {
     for (const [name, value] of hasNames ? Object.entries(first as object) : []) {
       const at = parameters.indexOf(bare?.get(name) ?? name);
       if (at >= 0) bind(at, value);
-      else if (!this.#settings.allowUnknownNamedParameters) throw invalidStateError(`Unknown named parameter '${name}'`);
+      else if (!this.#settings.allowUnknownNamedParameters)
+        throw invalidStateError(`Unknown named parameter '${name}'`);
     }
     let at = 0;
     for (const value of args.slice(Number(hasNames))) {

@@ -53,7 +53,12 @@ describe('a crash inside a call keeps transactions atomic', () => {
   it.each([
     ['node:sqlite with WAL', NODE_SQLITE_IMPORT, 'pragma journal_mode = wal', 6],
     ['a rollback journal with synchronous = extra', NODE_SQLITE_IMPORT, 'pragma synchronous = extra', 24],
-    ['better-sqlite3 with WAL and synchronous = full', BETTER_SQLITE_IMPORT, 'pragma journal_mode = wal; pragma synchronous = full', 6],
+    [
+      'better-sqlite3 with WAL and synchronous = full',
+      BETTER_SQLITE_IMPORT,
+      'pragma journal_mode = wal; pragma synchronous = full',
+      6,
+    ],
   ])('%s keeps all acknowledged commits and some in-flight ones', async (_name, header, pragmas, steps) => {
     const surplus = await surplusAfterCrashes(createBankProgram(header, pragmas), crashAtEveryStep(true, steps));
     expect(surplus.length).toBeGreaterThan(15);
@@ -64,8 +69,12 @@ describe('a crash inside a call keeps transactions atomic', () => {
     ['a journal whose removal is not synced', NODE_SQLITE_IMPORT, 'pragma journal_mode = delete', 24],
     ['better-sqlite3 with WAL', BETTER_SQLITE_IMPORT, 'pragma journal_mode = wal', 5],
   ])('%s loses commits on power loss, but not on a process crash', async (_name, header, pragmas, steps) => {
-    expect(Math.min(...(await surplusAfterCrashes(createBankProgram(header, pragmas), crashAtEveryStep(true, steps))))).toBeLessThan(0);
-    expect(Math.min(...(await surplusAfterCrashes(createBankProgram(header, pragmas), crashAtEveryStep(false, steps))))).toBe(0);
+    expect(
+      Math.min(...(await surplusAfterCrashes(createBankProgram(header, pragmas), crashAtEveryStep(true, steps)))),
+    ).toBeLessThan(0);
+    expect(
+      Math.min(...(await surplusAfterCrashes(createBankProgram(header, pragmas), crashAtEveryStep(false, steps)))),
+    ).toBe(0);
   });
 
   it('without an on-disk journal, a crash can leave half a transaction', async () => {
@@ -79,7 +88,9 @@ describe('a crash inside a call keeps transactions atomic', () => {
 
 it('`crash` interrupts synchronous calls only in programs that use SQLite', async () => {
   const options = { faults: [crash()], faultPhaseUs: seconds(5) };
-  expect((await runProgram(createBankProgram(NODE_SQLITE_IMPORT, ''), options)).report.faults).toHaveProperty('crashInCall');
+  expect((await runProgram(createBankProgram(NODE_SQLITE_IMPORT, ''), options)).report.faults).toHaveProperty(
+    'crashInCall',
+  );
   expect((await runProgram('setInterval(() => {}, 100)', options)).report.faults).not.toHaveProperty('crashInCall');
 });
 
@@ -101,7 +112,11 @@ it('takes time and random numbers from the simulation', async () => {
 it('reports a full disk as SQLite does', async () => {
   const act = { type: 'diskFull', member: 1, full: true } as const;
   const full: FaultSource = { name: 'full', weight: 1, plan: () => [{ afterUs: 0, act }] };
-  const { lines } = await runProgram(createBankProgram(NODE_SQLITE_IMPORT, ''), { members: 3, faults: [full], faultPhaseUs: seconds(3) });
+  const { lines } = await runProgram(createBankProgram(NODE_SQLITE_IMPORT, ''), {
+    members: 3,
+    faults: [full],
+    faultPhaseUs: seconds(3),
+  });
   expect(lines).toContain('1: catches database or disk is full');
 });
 
@@ -136,7 +151,10 @@ describe('processes of one member', () => {
 });
 
 it.each([
-  [NODE_SQLITE_IMPORT, ['createSession()', 'setAuthorizer(null)', 'loadExtension("a")', 'limits', 'exec("pragma encoding = utf16")']],
+  [
+    NODE_SQLITE_IMPORT,
+    ['createSession()', 'setAuthorizer(null)', 'loadExtension("a")', 'limits', 'exec("pragma encoding = utf16")'],
+  ],
   [
     BETTER_SQLITE_IMPORT,
     ['table("a", () => {})', 'loadExtension("a")', 'exec("delete from t limit 1")', 'exec("select soundex(1)")'],

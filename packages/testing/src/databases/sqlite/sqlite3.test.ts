@@ -20,6 +20,7 @@ it('lets statements overtake each other outside db.serialize()', async () => {
     db.run('create table t (a)');
     db.run('insert into t values (1)', (error) => console.log(error?.message ?? 'inserted'));`;
   const outcomes = new Set<string | undefined>();
-  for (let seed = 1; seed <= 30 && outcomes.size < 2; seed++) outcomes.add((await runProgram(source, { seed })).lines[0]);
+  for (let seed = 1; seed <= 30 && outcomes.size < 2; seed++)
+    outcomes.add((await runProgram(source, { seed })).lines[0]);
   expect(outcomes).toEqual(new Set(['1: inserted', '1: SQLITE_ERROR: no such table: t']));
 });

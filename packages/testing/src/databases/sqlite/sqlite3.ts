@@ -211,7 +211,11 @@ class DatabaseBase {
     return this;
   }
 
-  #runExclusively(work: (connection: Connection) => void, callback: Callback | undefined, onSuccess?: () => void): this {
+  #runExclusively(
+    work: (connection: Connection) => void,
+    callback: Callback | undefined,
+    onSuccess?: () => void,
+  ): this {
     const scheduler = this.#scheduler;
     const complete = (error: Error | null): void => {
       scheduler.release();
@@ -381,7 +385,10 @@ function parseParameters(args: readonly unknown[]): Parameters {
   const isValue = Object(first) !== first || first instanceof RegExp || first instanceof Date || Buffer.isBuffer(first);
   if (Array.isArray(first)) return first.map((value, i) => [i + 1, toSqlValue(value)]);
   if (isValue) return args.map((value, i) => [i + 1, toSqlValue(value)]);
-  return Object.entries(first as object).map(([key, value]) => [/^\d+$/.test(key) ? Number(key) : key, toSqlValue(value)]);
+  return Object.entries(first as object).map(([key, value]) => [
+    /^\d+$/.test(key) ? Number(key) : key,
+    toSqlValue(value),
+  ]);
 }
 
 /**

@@ -84,7 +84,7 @@ export class Vfs {
   }
 
   /** Releases the locks of a dead process. Nothing is written, so other processes see its unfinished transactions. */
-  forget(user: User): void {
+  releaseLocks(user: User): void {
     for (const [address, file] of this.#files) if (file.user === user) this.#files.delete(address);
   }
 
@@ -133,7 +133,11 @@ export class Vfs {
 
   /** The methods of `sqlite3_io_methods`, in struct order. */
   #fileMethods(): readonly Method[] {
-    const fileMethod = (signature: string, error: number, act: (file: File, ...args: never[]) => number | void): Method => [
+    const fileMethod = (
+      signature: string,
+      error: number,
+      act: (file: File, ...args: never[]) => number | void,
+    ): Method => [
       signature,
       error,
       (address: number, ...args) => {
@@ -184,7 +188,7 @@ export class Vfs {
   }
 
   #pointerTo([signature, code, act]: NonNullable<Method>): number {
-    return this.engine.pointerTo(signature, (...args) => {
+    return this.engine.createFunctionPointer(signature, (...args) => {
       try {
         return act(...args) ?? OK;
       } catch (error) {

@@ -88,7 +88,8 @@ it('takes keys, nonces and salts from the seed', async () => {
   const source = `${prelude}
     ${SIGNATURES.replace('signature.byteLength', "Buffer.from(signature).toString('hex')")}
     console.log(nodeCrypto.publicEncrypt(nodeCrypto.generateKeyPairSync('rsa', { modulusLength: 1024 }).publicKey, data).toString('hex'));`;
-  const collectValues = async (seed: number) => (await runProgram(source, { seed })).lines.join().match(/\w{64,}/g) ?? [];
+  const collectValues = async (seed: number) =>
+    (await runProgram(source, { seed })).lines.join().match(/\w{64,}/g) ?? [];
   const first = await collectValues(1);
   expect(await collectValues(1)).toEqual(first);
   expect(new Set([...first, ...(await collectValues(2))]).size).toBe(16);

@@ -262,7 +262,10 @@ compare(
     'fetch decompresses gzip': createDecompressionProgram('gzip', gzipSync('content')),
     'fetch decompresses deflate': createDecompressionProgram('deflate', deflateSync('content')),
     'fetch decompresses raw deflate': createDecompressionProgram('deflate', deflateRawSync('content')),
-    'fetch decodes two stacked content encodings': createDecompressionProgram('gzip, br', brotliCompressSync(gzipSync('content'))),
+    'fetch decodes two stacked content encodings': createDecompressionProgram(
+      'gzip, br',
+      brotliCompressSync(gzipSync('content')),
+    ),
     'fetch passes an unknown content encoding through': createDecompressionProgram('other', Buffer.from('content')),
     'fetch fails on damaged gzip': createDecompressionProgram('gzip', Buffer.from('no gzip at all')),
     'fetch fails if the connection is refused': `

@@ -41,7 +41,8 @@ export function generatePrivateKey(host: Host, type: string, options: KeyPairOpt
     return importJwk({ kty: 'EC', crv, d, x: point[0], y: point[1] });
   }
   const [id, size] = OCTET_KEYS[type] ?? [];
-  if (id === undefined || size === undefined) throw new NotSimulated(`Generating a key of type ${type}`, UNSUPPORTED_REASON);
+  if (id === undefined || size === undefined)
+    throw new NotSimulated(`Generating a key of type ${type}`, UNSUPPORTED_REASON);
   const key = encodeDer(
     0x30,
     encodeDer(2, Buffer.of(0)),

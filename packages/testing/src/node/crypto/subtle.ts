@@ -90,7 +90,8 @@ export function createSubtle(host: Host, pool: ThreadPool): Exports {
     ...UNSUPPORTED_METHODS,
     importKey,
     exportKey,
-    digest: (algorithm: unknown, data: unknown) => pool.run(() => toArrayBuffer(digest(parseHash(algorithm), toBuffer(data)))),
+    digest: (algorithm: unknown, data: unknown) =>
+      pool.run(() => toArrayBuffer(digest(parseHash(algorithm), toBuffer(data)))),
     sign: (algorithm: unknown, key: Key, data: unknown) =>
       pool.run(() => {
         const [parameters, bytes] = [parseAndCheckUsage('sign', algorithm, key), toBuffer(data)];

@@ -2,7 +2,7 @@
 import { isUtf8 } from 'node:buffer';
 import { constants } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { abortError, outOfRangeError, invalidTypeError, invalidValueError } from '../errors.ts';
+import { abortError, invalidTypeError, invalidValueError, outOfRangeError } from '../errors.ts';
 import { NotSimulated } from '../not-simulated.ts';
 
 const { O_APPEND, O_CREAT, O_EXCL, O_RDWR, O_SYNC, O_TRUNC, O_WRONLY } = constants;
@@ -33,7 +33,8 @@ export function parsePath(value: unknown, name = 'path'): string {
     path = Buffer.from(value).toString();
   }
   if (typeof path !== 'string') throw invalidTypeError(name, 'of type string or an instance of Buffer or URL', value);
-  if (path.includes('\0')) throw invalidValueError(name, path, 'must be a string, Uint8Array, or URL without null bytes');
+  if (path.includes('\0'))
+    throw invalidValueError(name, path, 'must be a string, Uint8Array, or URL without null bytes');
   return path;
 }
 
@@ -56,7 +57,8 @@ export function parseBoolean(value: unknown, name: string, fallback = false): bo
 
 export function parseMode(value: unknown, fallback?: number): number {
   if (typeof value !== 'string') return parseInteger(value ?? fallback ?? value, 'mode', 0, 2 ** 32 - 1) & 0o7777;
-  if (!/^[0-7]+$/.test(value)) throw invalidValueError('mode', value, 'must be a 32-bit unsigned integer or an octal string');
+  if (!/^[0-7]+$/.test(value))
+    throw invalidValueError('mode', value, 'must be a 32-bit unsigned integer or an octal string');
   return Number.parseInt(value, 8) & 0o7777;
 }
 
@@ -67,7 +69,13 @@ export function parseFlags(flags: unknown): number {
   if (typeof flags !== 'string' || !FLAGS_PATTERN.test(flags)) throw invalidValueError('flags', flags);
   const bitsIf = (letter: string, bits: number): number => (flags.includes(letter) ? bits : 0);
   const access = bitsIf('+', O_RDWR) || (flags.includes('r') ? 0 : O_WRONLY);
-  return access | bitsIf('w', O_CREAT | O_TRUNC) | bitsIf('a', O_CREAT | O_APPEND) | bitsIf('x', O_EXCL) | bitsIf('s', O_SYNC);
+  return (
+    access |
+    bitsIf('w', O_CREAT | O_TRUNC) |
+    bitsIf('a', O_CREAT | O_APPEND) |
+    bitsIf('x', O_EXCL) |
+    bitsIf('s', O_SYNC)
+  );
 }
 
 /** Parses an options argument, which may also be just the name of an encoding. */
@@ -171,6 +179,7 @@ function sliceBytes(wholeBuffer: Uint8Array, offset: unknown, length: number | u
   if (start > wholeBuffer.length) throw outOfRangeError('offset', `<= ${wholeBuffer.length}`, start);
   const maxLength = wholeBuffer.length - start;
   if (length === undefined) return wholeBuffer.subarray(start);
-  if (length < 0 || length > maxLength) throw outOfRangeError('length', length < 0 ? '>= 0' : `<= ${maxLength}`, length);
+  if (length < 0 || length > maxLength)
+    throw outOfRangeError('length', length < 0 ? '>= 0' : `<= ${maxLength}`, length);
   return wholeBuffer.subarray(start, start + length);
 }

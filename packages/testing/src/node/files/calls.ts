@@ -7,29 +7,29 @@ import { constants, type Dirent } from 'node:fs';
 import { posix } from 'node:path';
 import type { DiskOperation, DiskResult } from '@polder/core';
 import type { Host } from '../../runtime/host.ts';
-import { fileError, nodeError, invalidTypeError, invalidValueError } from '../errors.ts';
+import { fileError, invalidTypeError, invalidValueError, nodeError } from '../errors.ts';
 import { NotSimulated } from '../not-simulated.ts';
 import {
-  parseBoolean,
-  toBytes,
   checkSignal,
   encodeName,
+  type Options,
+  parseBoolean,
+  parseBuffers,
   parseFd,
   parseFlags,
   parseInteger,
   parseMode,
-  type Options,
   parseOptions,
   parsePath,
   parsePosition,
   parseReadArguments,
   parseTime,
-  parseBuffers,
   parseWriteArguments,
+  toBytes,
 } from './arguments.ts';
 import { expandGlob } from './glob.ts';
 import type { Kernel, Target } from './kernel.ts';
-import { Dir, createDirent, createStats } from './stats.ts';
+import { createDirent, createStats, Dir } from './stats.ts';
 
 /**
  * A call in progress. Yielding a disk operation resumes it with the result, or with undefined in a synchronous call.
@@ -106,7 +106,7 @@ function* writev(context: Context, descriptor: unknown, buffers: unknown, positi
 
 function* fsync({ kernel }: Context, descriptor: unknown): Steps {
   const fd = parseFd(descriptor);
-  kernel.sync(fd, yield kernel.syncOf(fd));
+  kernel.sync(fd, yield kernel.createSyncOperation(fd));
 }
 
 function ftruncate({ kernel }: Context, descriptor: unknown, length: unknown = 0): Steps {
@@ -121,7 +121,12 @@ function parseTarget(file: unknown): Target {
 }
 
 /** Opens a path for the duration of `use`. A descriptor stays open. */
-function* withOpenFile<T>(kernel: Kernel, target: Target, openMode: [number, number?], use: (fd: number) => Steps<T>): Steps<T> {
+function* withOpenFile<T>(
+  kernel: Kernel,
+  target: Target,
+  openMode: [number, number?],
+  use: (fd: number) => Steps<T>,
+): Steps<T> {
   if (typeof target === 'number') return yield* use(target);
   yield;
   const fd = kernel.open(target, ...openMode);
@@ -207,7 +212,7 @@ function* cp(context: Context, source: unknown, destination: unknown, given: unk
     for (const name of kernel.list(from)) yield* cp(context, posix.join(from, name), posix.join(to, name), options);
   } else if (existingTarget === null || force) {
     yield* copyFile(context, from, to, mode);
-    if (preserveTimestamps) kernel.change(to, 'utime', { atimeMs, mtimeMs });
+    if (preserveTimestamps) kernel.changeAttributes(to, 'utime', { atimeMs, mtimeMs });
   } else if (errorOnExist) {
     throw copyError('CP_EEXIST', 'Target already exists');
   }
@@ -263,7 +268,7 @@ function* rm(context: Context, target: unknown, given: unknown = {}): Steps {
   const [isForced, isRecursive] = [parseBoolean(force, 'options.force'), parseBoolean(recursive, 'options.recursive')];
   yield;
   if (isForced && kernel.find(path) === null) return;
-  if (!kernel.existing(path, 'lstat').isDirectory) {
+  if (!kernel.getExisting(path, 'lstat').isDirectory) {
     kernel.unlink(path);
   } else if (isRecursive) {
     for (const name of kernel.list(path)) yield* rm(context, posix.join(path, name), { recursive, force: true });
@@ -281,7 +286,7 @@ function listEntries(kernel: Kernel, path: string, options: Options, syscall?: s
   const directories = [path];
   for (const directory of directories) {
     for (const name of kernel.list(directory, syscall)) {
-      const { isDirectory } = kernel.existing(posix.join(directory, name), 'lstat');
+      const { isDirectory } = kernel.getExisting(posix.join(directory, name), 'lstat');
       entries.push(createDirent(encodeName(name, options), isDirectory, directory));
       if (isDirectory && options['recursive']) directories.push(posix.join(directory, name));
     }
@@ -323,21 +328,21 @@ function statfs({ kernel }: Context, file: unknown, options: unknown): Steps<obj
   };
   const convert = Object(options).bigint === true ? BigInt : Number;
   return runRead(() => {
-    kernel.existing(path, 'statfs');
+    kernel.getExisting(path, 'statfs');
     return Object.fromEntries(Object.entries(figures).map(([name, value]) => [name, convert(value)]));
   });
 }
 
 function realpath({ kernel }: Context, file: unknown, given: unknown): Steps<string | Buffer> {
   const [path, options] = [parsePath(file), parseOptions(given)];
-  return runRead(() => encodeName(kernel.existing(path || '.', 'realpath').path, options));
+  return runRead(() => encodeName(kernel.getExisting(path || '.', 'realpath').path, options));
 }
 
 function readlink({ kernel }: Context, file: unknown, options: unknown): Steps {
   const path = parsePath(file);
   parseOptions(options);
   return runRead(() => {
-    kernel.existing(path, 'readlink');
+    kernel.getExisting(path, 'readlink');
     throw fileError('EINVAL', 'readlink', path);
   });
 }
@@ -374,13 +379,14 @@ function unlink({ kernel }: Context, file: unknown): Steps {
 function createAttributeCalls(prefix: '' | 'f' | 'l'): Record<string, Call> {
   const parseLocation = prefix === 'f' ? parseFd : parsePath;
   const change = ({ kernel }: Context, target: Target, name: string, changes: object): Steps =>
-    runMutation(() => kernel.change(target, prefix + name, changes));
+    runMutation(() => kernel.changeAttributes(target, prefix + name, changes));
   return {
     [`${prefix}stat`]: ({ kernel }, file, given) => {
       const [target, { bigint }] = [parseLocation(file), Object(given)];
       return runRead(() => createStats(kernel.status(target, `${prefix}stat`), bigint === true));
     },
-    [`${prefix}chmod`]: (context, file, mode) => change(context, parseLocation(file), 'chmod', { mode: parseMode(mode) }),
+    [`${prefix}chmod`]: (context, file, mode) =>
+      change(context, parseLocation(file), 'chmod', { mode: parseMode(mode) }),
     [`${prefix}chown`]: (context, file, uid, gid) => {
       const target = parseLocation(file);
       const owners = Object.entries({ uid, gid }).filter(([name, id]) => parseInteger(id, name, -1, 2 ** 32 - 1) >= 0);

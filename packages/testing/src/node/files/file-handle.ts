@@ -15,17 +15,20 @@ const BUFFER_BYTES = 16_384;
 type Callback = (error: unknown, ...results: unknown[]) => void;
 
 export function createFsPromises(context: Context, files: Files): Exports {
-  const calls = Object.keys(PATH_CALLS).map((name) => [name, async (...args: unknown[]) => files.later(name, args)]);
+  const calls = Object.keys(PATH_CALLS).map((name) => [
+    name,
+    async (...args: unknown[]) => files.callAsync(name, args),
+  ]);
   return withStubs('node:fs/promises', {
     ...Object.fromEntries(calls),
     constants,
     async *glob(...args: unknown[]) {
-      yield* (await files.later('glob', args)) as unknown[];
+      yield* (await files.callAsync('glob', args)) as unknown[];
     },
     watch: (file: unknown, options: unknown) => watchEvents(context, files.kernel, file, options),
-    open: async (...args: unknown[]) => new FileHandle(files, (await files.later('open', args)) as number),
+    open: async (...args: unknown[]) => new FileHandle(files, (await files.callAsync('open', args)) as number),
     readFile: async (file: unknown, options: unknown) =>
-      file instanceof FileHandle ? file.readFile(options) : files.later('readFile', [file, options]),
+      file instanceof FileHandle ? file.readFile(options) : files.callAsync('readFile', [file, options]),
     writeFile: (file: unknown, data: unknown, options: unknown) => writeAll(files, 'writeFile', file, data, options),
     appendFile: (file: unknown, data: unknown, options: unknown) => writeAll(files, 'appendFile', file, data, options),
   });
@@ -38,18 +41,18 @@ async function writeAll(files: Files, name: string, file: unknown, data: unknown
     typeof data === 'object' &&
     !ArrayBuffer.isView(data) &&
     (Symbol.asyncIterator in Object(data) || Symbol.iterator in Object(data));
-  if (!isStream) return void (await files.later(name, [target, data, rawOptions]));
+  if (!isStream) return void (await files.callAsync(name, [target, data, rawOptions]));
   const options = parseOptions(rawOptions);
   const { flag = name === 'writeFile' ? 'w' : 'a', mode, flush } = options;
   const reportAction = files.host.here();
   checkSignal(options);
-  const fd = file instanceof FileHandle ? target : await files.later('open', [target, flag, mode], reportAction);
+  const fd = file instanceof FileHandle ? target : await files.callAsync('open', [target, flag, mode], reportAction);
   try {
     checkSignal(options);
     for await (const chunk of data as AsyncIterable<unknown>) {
-      await files.later('writeFile', [fd, chunk, { ...options, flush: false }], reportAction);
+      await files.callAsync('writeFile', [fd, chunk, { ...options, flush: false }], reportAction);
     }
-    if (flush) await files.later('fsync', [fd], reportAction);
+    if (flush) await files.callAsync('fsync', [fd], reportAction);
   } finally {
     if (fd !== target) files.now('close', fd);
   }
@@ -91,7 +94,7 @@ export class FileHandle extends EventEmitter {
     if (this.#closePromise === null) {
       const { fd } = this;
       this.fd = -1;
-      this.#closePromise = Promise.allSettled(this.#inFlight).then(() => this.#files.later('close', [fd]));
+      this.#closePromise = Promise.allSettled(this.#inFlight).then(() => this.#files.callAsync('close', [fd]));
       this.emit('close');
     }
     await this.#closePromise;
@@ -151,13 +154,16 @@ export class FileHandle extends EventEmitter {
       write: toCallbackApi('write'),
       writev: toCallbackApi('writev'),
     };
-    const stream: T = Reflect.construct(StreamClass as never, [undefined, { ...parseOptions(options), fd: this.fd, fs }]);
+    const stream: T = Reflect.construct(StreamClass as never, [
+      undefined,
+      { ...parseOptions(options), fd: this.fd, fs },
+    ]);
     this.once('close', () => stream.close());
     return stream;
   }
 
   async #call(name: string, ...args: unknown[]): Promise<unknown> {
-    return this.#track(this.#files.later(name, [getOpenDescriptor(this, name), ...args]));
+    return this.#track(this.#files.callAsync(name, [getOpenDescriptor(this, name), ...args]));
   }
 
   async #track<T>(call: Promise<T>): Promise<T> {

@@ -48,7 +48,9 @@ async function collectOutcomes(before: string, after: string, fault: Fault = POW
   const trace = { polder: 'trace', version: 2, scenario: '', members: 1, troubleUs: 200_000, script } as const;
   for (let seed = 1; seed <= SEEDS; seed++) {
     incarnation = 0;
-    const report = await play(crashScenario, seed, { trace: { ...trace, seed, frames: [], violation: null, hashes: [] } });
+    const report = await play(crashScenario, seed, {
+      trace: { ...trace, seed, frames: [], violation: null, hashes: [] },
+    });
     expect(report.violation, `seed ${seed}`).toBeNull();
   }
   return [...outcomes].sort();
@@ -69,7 +71,10 @@ describe('a power loss', () => {
   });
 
   it('may leave an overwritten file with its old content, no content or its new content', async () => {
-    const outcomes = await collectOutcomes(`${WRITE_DURABLE_FILE} fs.writeFileSync('a', 'new');`, `'<' + text('a') + '>'`);
+    const outcomes = await collectOutcomes(
+      `${WRITE_DURABLE_FILE} fs.writeFileSync('a', 'new');`,
+      `'<' + text('a') + '>'`,
+    );
     expect(outcomes).toEqual(expect.arrayContaining(['<old>', '<>', '<new>']));
   });
 

@@ -2,7 +2,7 @@ import type { DiskOperation, DiskResult } from '@polder/core';
 import type { Host, ReportAction } from '../../runtime/host.ts';
 import { CALLS, type Call, type Steps } from './calls.ts';
 import { Kernel } from './kernel.ts';
-import type { OwnFiles } from './own-files.ts';
+import type { ProgramFiles } from './own-files.ts';
 
 /** A no-op disk operation, used only to wait for the disk's latency. */
 const NOOP_OPERATION: DiskOperation = { type: 'size', file: '' };
@@ -14,7 +14,7 @@ export class Files {
   /** Callbacks that resume the calls that are waiting for the disk. */
   readonly #waiters: (() => void)[] = [];
 
-  constructor(host: Host, programFiles: OwnFiles, print: (bytes: Uint8Array) => void) {
+  constructor(host: Host, programFiles: ProgramFiles, print: (bytes: Uint8Array) => void) {
     this.host = host;
     this.kernel = new Kernel(host, programFiles, print);
   }
@@ -30,12 +30,12 @@ export class Files {
   }
 
   /** Returns the text of a file that is on the member's disk, or null. */
-  written(path: string): string | null {
+  readWrittenFile(path: string): string | null {
     return this.kernel.isWritten(path) ? (this.now('readFile', path, 'utf8') as string) : null;
   }
 
   /** Starts an asynchronous call. Like Node's callback API, it throws synchronously for an invalid argument. */
-  later(name: string, args: readonly unknown[], reportAction = this.host.here()): Promise<unknown> {
+  callAsync(name: string, args: readonly unknown[], reportAction = this.host.here()): Promise<unknown> {
     const steps = (CALLS[name] as Call)(this, ...args);
     try {
       return this.#finish(steps, this.#next(steps, reportAction), reportAction);
@@ -58,8 +58,12 @@ export class Files {
     return step.value;
   }
 
-  #next(steps: Steps<unknown>, reportAction: ReportAction | null, result?: DiskResult): ReturnType<Steps<unknown>['next']> {
-    this.kernel.did = reportAction;
+  #next(
+    steps: Steps<unknown>,
+    reportAction: ReportAction | null,
+    result?: DiskResult,
+  ): ReturnType<Steps<unknown>['next']> {
+    this.kernel.reportAction = reportAction;
     return steps.next(result);
   }
 

@@ -5,7 +5,7 @@ import type { SimulatedDisk } from '@polder/core/simulator';
 import type { Host, ReportAction } from '../../runtime/host.ts';
 import { fileError } from '../errors.ts';
 import { NotSimulated } from '../not-simulated.ts';
-import { isInside, type OwnFiles } from './own-files.ts';
+import { isInside, type ProgramFiles } from './own-files.ts';
 import { type Attributes, type Entry, Tree } from './tree.ts';
 
 const { O_APPEND, O_CREAT, O_DIRECTORY, O_DSYNC, O_EXCL, O_RDWR, O_SYNC, O_TRUNC, O_WRONLY } = constants;
@@ -42,7 +42,7 @@ interface OpenFile {
  */
 export class Kernel {
   /** Reports file operations to the tracer. It must be set before each call on the program's behalf. */
-  did: ReportAction | null = null;
+  reportAction: ReportAction | null = null;
   umask = 0o022;
   readonly #host: Host;
   readonly #tree: Tree;
@@ -50,7 +50,7 @@ export class Kernel {
   readonly #openFiles = new Map<number, OpenFile>();
   #cwd: string;
 
-  constructor(host: Host, programFiles: OwnFiles, print: (bytes: Uint8Array) => void) {
+  constructor(host: Host, programFiles: ProgramFiles, print: (bytes: Uint8Array) => void) {
     this.#host = host;
     this.#tree = new Tree(host, programFiles);
     this.#print = print;
@@ -83,11 +83,11 @@ export class Kernel {
 
   /** Whether this absolute path is a file on the member's disk. */
   isWritten(path: string): boolean {
-    return this.#host.disk().find(this.#tree.nameOf(path)) !== undefined;
+    return this.#host.disk().find(this.#tree.toDiskName(path)) !== undefined;
   }
 
   /** Returns the entry at this path, or throws the error of the given system call. */
-  existing(path: string, syscall: string, dest?: string): Entry {
+  getExisting(path: string, syscall: string, dest?: string): Entry {
     const entry = this.find(path);
     if (entry === null) throw fileError(this.#getLookupError(path), syscall, path, dest);
     return entry;
@@ -104,7 +104,7 @@ export class Kernel {
     entry ??= this.#create(path, false, mode);
     let fd = 0;
     while (this.#openFiles.has(fd)) fd++;
-    if (!isDevice(entry) && (flags & O_TRUNC) !== 0 && this.#tree.sizeOf(entry) > 0) this.#truncate(entry, 0);
+    if (!isDevice(entry) && (flags & O_TRUNC) !== 0 && this.#tree.getSize(entry) > 0) this.#truncate(entry, 0);
     if (writes && !isDevice(entry)) entry = this.#copyUp(entry);
     this.#openFiles.set(fd, { entry, flags, position: 0 });
     return fd;
@@ -125,9 +125,9 @@ export class Kernel {
     const offset = position ?? openFile.position;
     let bytes: Uint8Array;
     if (entry.file === null) {
-      bytes = new Uint8Array(this.#tree.ownBytes(entry).subarray(offset, offset + length));
+      bytes = new Uint8Array(this.#tree.readProgramFile(entry).subarray(offset, offset + length));
     } else {
-      const file = this.#tree.nameOf(entry.path);
+      const file = this.#tree.toDiskName(entry.path);
       const result = this.#host.disk().execute({ type: 'read', file, offset, length }, entry.file);
       bytes = result.type === 'bytes' ? result.bytes : new Uint8Array();
       const isWorthReporting = result.type === 'error' || bytes.length > 0 || offset === 0;
@@ -145,10 +145,10 @@ export class Kernel {
     if (entry.file === null) return entry.path === '/dev/null' ? undefined : this.#print(given);
     if (given.length === 0) return;
     const appends = (flags & O_APPEND) !== 0;
-    const offset = appends ? this.#tree.sizeOf(entry) : (position ?? openFile.position);
+    const offset = appends ? this.#tree.getSize(entry) : (position ?? openFile.position);
     checkSize(offset + given.length);
     const bytes = new Uint8Array(given);
-    const file = this.#tree.nameOf(entry.path);
+    const file = this.#tree.toDiskName(entry.path);
     const result = this.#host.disk().execute({ type: 'write', file, offset, bytes }, entry.file);
     this.#touch(entry);
     const offsetDetail = !appends && offset > 0 && { offset };
@@ -168,13 +168,13 @@ export class Kernel {
   }
 
   /** Returns the disk operation that `sync` would perform for this descriptor. */
-  syncOf(fd: number): DiskOperation {
+  createSyncOperation(fd: number): DiskOperation {
     const { entry } = this.#get(fd, 'fsync');
-    return entry.isDirectory ? { type: 'syncDirectory' } : { type: 'sync', file: this.#tree.nameOf(entry.path) };
+    return entry.isDirectory ? { type: 'syncDirectory' } : { type: 'sync', file: this.#tree.toDiskName(entry.path) };
   }
 
   /**
-   * `submitted` is the result of the operation from `syncOf`, if the caller has already waited for it. The sync is
+   * `submitted` is the result of the operation from `createSyncOperation`, if the caller has already waited for it. The sync is
    * executed again, because the file may have been renamed meanwhile.
    */
   sync(fd: number, submitted?: DiskResult): void {
@@ -182,7 +182,9 @@ export class Kernel {
     if (isDevice(entry)) throw fileError('EINVAL', 'fsync');
     if (entry.file === null && !entry.isDirectory) return;
     const hasFailed = submitted?.type === 'error' && submitted.code !== 'ENOENT';
-    const result = hasFailed ? submitted : this.#host.disk().execute(this.syncOf(fd), entry.file ?? undefined);
+    const result = hasFailed
+      ? submitted
+      : this.#host.disk().execute(this.createSyncOperation(fd), entry.file ?? undefined);
     const path = entry.isDirectory ? `${entry.path.replace(/\/$/, '')}/` : entry.path;
     this.#finish(result, 'fsync', { ...entry, path }, 'sync');
   }
@@ -191,20 +193,20 @@ export class Kernel {
     const entry = this.#getEntry(target, syscall);
     const tree = this.#tree;
     const { isDirectory } = entry;
-    return { ...tree.attributesOf(entry), isDirectory, size: tree.sizeOf(entry), nlink: tree.linksOf(entry) };
+    return { ...tree.getAttributes(entry), isDirectory, size: tree.getSize(entry), nlink: tree.countLinks(entry) };
   }
 
   /** Changes times, owner or permissions. They are stored, but not enforced. */
-  change(target: Target, syscall: string, changes: Partial<Attributes>): void {
+  changeAttributes(target: Target, syscall: string, changes: Partial<Attributes>): void {
     const entry = this.#getEntry(target, syscall);
     if (isDevice(entry)) return;
     const ctimeMs = Math.floor(this.#host.wallMs());
-    Object.assign(this.#tree.attributesOf(this.#copyUp(entry)), { ctimeMs }, changes);
+    Object.assign(this.#tree.getAttributes(this.#copyUp(entry)), { ctimeMs }, changes);
     this.#notify('modify', entry.path);
   }
 
   list(path: string, syscall = 'scandir'): string[] {
-    const entry = this.existing(path, syscall);
+    const entry = this.getExisting(path, syscall);
     if (!entry.isDirectory) throw fileError('ENOTDIR', syscall, path);
     return this.#tree.list(entry.path);
   }
@@ -217,17 +219,17 @@ export class Kernel {
 
   rmdir(path: string): void {
     if (this.list(path, 'rmdir').length > 0) throw fileError('ENOTEMPTY', 'rmdir', path);
-    this.#unlink(this.existing(path, 'rmdir'), 'rmdir', path);
+    this.#unlink(this.getExisting(path, 'rmdir'), 'rmdir', path);
   }
 
   unlink(path: string): void {
-    const entry = this.existing(path, 'unlink');
+    const entry = this.getExisting(path, 'unlink');
     if (entry.isDirectory) throw fileError('EISDIR', 'unlink', path);
     this.#unlink(entry, 'unlink', path);
   }
 
   link(path: string, dest: string): void {
-    const entry = this.existing(path, 'link', dest);
+    const entry = this.getExisting(path, 'link', dest);
     const problem = this.find(dest) === null ? this.#creationError(dest) : 'EEXIST';
     if (problem !== null || entry.isDirectory) throw fileError(problem ?? 'EPERM', 'link', path, dest);
     this.#tree.link(entry, this.resolve(dest));
@@ -235,7 +237,7 @@ export class Kernel {
   }
 
   rename(path: string, dest: string): void {
-    const entry = this.existing(path, 'rename', dest);
+    const entry = this.getExisting(path, 'rename', dest);
     const replaced = this.find(dest);
     const to = this.resolve(dest);
     if (to === entry.path || (entry.file !== null && replaced?.file === entry.file)) return;
@@ -280,7 +282,7 @@ export class Kernel {
     if (isDevice(entry) || this.#tree.isFixed(entry.path)) throw fileError('EBUSY', syscall, path, dest);
     const to = dest === undefined ? null : this.resolve(dest);
     const error = this.#tree.unlink(entry, to);
-    const details = { ...(to !== null && { to: this.#tree.nameOf(to) }), ...(error !== null && { error }) };
+    const details = { ...(to !== null && { to: this.#tree.toDiskName(to) }), ...(error !== null && { error }) };
     this.#report(to === null ? 'remove' : 'rename', entry.path, details);
     if (error !== null) throw fileError(error, syscall, path, dest);
     this.#notify(to === null ? 'remove' : 'move', entry.path);
@@ -289,7 +291,7 @@ export class Kernel {
   #truncate(found: Entry, length: number): void {
     checkSize(length);
     const entry = this.#copyUp(found);
-    const file = this.#tree.nameOf(entry.path);
+    const file = this.#tree.toDiskName(entry.path);
     const result = this.#host.disk().execute({ type: 'truncate', file, length }, entry.file ?? undefined);
     this.#touch(entry);
     this.#finish(result, 'ftruncate', entry, 'truncate', { offset: length });
@@ -298,7 +300,7 @@ export class Kernel {
   /** Copies a program file up to the simulated disk if needed, and redirects its open descriptors to the copy. */
   #copyUp(entry: Entry): Entry {
     if (entry.file !== null) return entry;
-    const stored = { ...entry, file: this.#tree.stored(entry) };
+    const stored = { ...entry, file: this.#tree.copyUp(entry) };
     for (const openFile of this.#openFiles.values()) {
       if (openFile.entry.file === null && openFile.entry.path === entry.path) openFile.entry = stored;
     }
@@ -312,7 +314,7 @@ export class Kernel {
   }
 
   #report(action: FileAction['action'], path: string, details: Partial<FileAction>): void {
-    this.did?.({ ...details, type: 'file', action, path: this.#tree.nameOf(path) || './' });
+    this.reportAction?.({ ...details, type: 'file', action, path: this.#tree.toDiskName(path) || './' });
   }
 
   #get(fd: number, syscall: string): OpenFile {
@@ -322,7 +324,7 @@ export class Kernel {
   }
 
   #getEntry(target: Target, syscall: string): Entry {
-    return typeof target === 'number' ? this.#get(target, syscall).entry : this.existing(target, syscall);
+    return typeof target === 'number' ? this.#get(target, syscall).entry : this.getExisting(target, syscall);
   }
 
   #getLookupError(path: string): string {
@@ -338,7 +340,7 @@ export class Kernel {
     const why = this.#getLookupError(path);
     if (why !== 'ENOENT' || path === '') return why;
     const parent = posix.dirname(this.resolve(path));
-    return this.#tree.find(parent) !== null || this.#tree.isProvided(parent) ? null : why;
+    return this.#tree.find(parent) !== null || this.#tree.isCreatedOnDemand(parent) ? null : why;
   }
 
   #getCreateError(path: string, flags: number): string | null {

@@ -1,7 +1,7 @@
 /** `node:fs`: the synchronous calls, those with callbacks, and streams. */
 import * as real from 'node:fs';
 import { promisify } from 'node:util';
-import { nodeError, invalidTypeError } from '../errors.ts';
+import { invalidTypeError, nodeError } from '../errors.ts';
 import type { Context } from '../network/context.ts';
 import { type Exports, withStubs } from '../not-simulated.ts';
 import { parseOptions, parsePath } from './arguments.ts';
@@ -41,7 +41,7 @@ export function createFsModule(context: Context, files: Files, promises: unknown
         ? undefined
         : files.now(name, path, options);
   }
-  const checkAccess = async (path: unknown): Promise<unknown> => files.later('access', [path]);
+  const checkAccess = async (path: unknown): Promise<unknown> => files.callAsync('access', [path]);
   const exists = (path: unknown) =>
     checkAccess(path).then(
       () => true,
@@ -80,10 +80,14 @@ function withCallback(files: Files, name: string): FsFunction {
     const args = [first, ...(name === 'read' ? withBuffer(rest) : rest)];
     // Node validates the other arguments before the callback. `close` needs no callback.
     if (callbackIndex < 0) CALLS[name]?.(files, ...args);
-    const done = callbackIndex < 0 && name === 'close' && rawArguments[1] === undefined ? rethrow : requireCallback(rawArguments[callbackIndex]);
+    const done =
+      callbackIndex < 0 && name === 'close' && rawArguments[1] === undefined
+        ? rethrow
+        : requireCallback(rawArguments[callbackIndex]);
     // Use `nextTick`, so that a throwing callback causes an uncaught exception and not an unhandled rejection.
-    files.later(name, args).then(
-      (value) => process.nextTick(done, null, ...(value === undefined ? [] : [value]), ...(resultNames ? [args[1]] : [])),
+    files.callAsync(name, args).then(
+      (value) =>
+        process.nextTick(done, null, ...(value === undefined ? [] : [value]), ...(resultNames ? [args[1]] : [])),
       (error) => process.nextTick(done, error, ...(resultNames ? [0, args[1]] : [])),
     );
   };

@@ -2,7 +2,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, test } from 'vitest';
-import { OwnFiles } from './own-files.ts';
+import { ProgramFiles } from './own-files.ts';
 
 test('a simulated program sees the real files of its package, but not those of sibling directories', () => {
   const parent = temporaryDirectory();
@@ -11,7 +11,7 @@ test('a simulated program sees the real files of its package, but not those of s
     writeFileSync(join(parent, name, 'file'), name);
   }
   const root = join(parent, 'app');
-  const files = new OwnFiles(root, [root]);
+  const files = new ProgramFiles(root, [root]);
   expect(files.find(join(root, 'file'))).toMatchObject({ isDirectory: false, size: 3 });
   expect(new Set(files.list(parent))).toEqual(new Set(['app']));
   for (const name of ['app-secrets', 'other']) {

@@ -2,7 +2,7 @@ import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 
 /** A file or directory that ships with the program, and is read from the real disk. */
-export interface OwnFile {
+export interface ProgramFile {
   readonly isDirectory: boolean;
   readonly size: number;
   /** A unique inode number. It depends only on the path relative to the start directory. */
@@ -13,11 +13,11 @@ export interface OwnFile {
  * A program's read-only view of the real disk: some folders, and the directories that lead to them. Each result is
  * cached, so all seeds see the same files.
  */
-export class OwnFiles {
+export class ProgramFiles {
   /** The working directory in which the program starts. */
   readonly start: string;
   readonly #roots: readonly string[];
-  readonly #entryCache = new Map<string, OwnFile | null>();
+  readonly #entryCache = new Map<string, ProgramFile | null>();
   readonly #contentCache = new Map<string, Uint8Array>();
   readonly #listingCache = new Map<string, readonly string[]>();
 
@@ -26,10 +26,14 @@ export class OwnFiles {
     this.#roots = [...new Set(roots)];
   }
 
-  find(path: string): OwnFile | null {
+  find(path: string): ProgramFile | null {
     return memoize(this.#entryCache, path, () => {
       const inode = hashToInode(path.startsWith(this.start) ? path.slice(this.start.length) : path);
-      if (path === '/' || this.#childrenTowardsRoots(path).length > 0 || this.#alwaysPresentDirectories().includes(path)) {
+      if (
+        path === '/' ||
+        this.#childrenTowardsRoots(path).length > 0 ||
+        this.#alwaysPresentDirectories().includes(path)
+      ) {
         return { isDirectory: true, size: 0, inode };
       }
       if (!this.#isVisible(path) || !existsSync(path)) return null;
@@ -62,7 +66,9 @@ export class OwnFiles {
   /** Returns the children of this directory that are ancestors of a visible root, or are such a root. */
   #childrenTowardsRoots(path: string): string[] {
     const prefix = path === '/' ? path : `${path}/`;
-    const descendants = [...this.#alwaysPresentDirectories(), ...this.#roots].filter((root) => root.startsWith(prefix) && root !== '/');
+    const descendants = [...this.#alwaysPresentDirectories(), ...this.#roots].filter(
+      (root) => root.startsWith(prefix) && root !== '/',
+    );
     return descendants.map((root) => root.slice(prefix.length).split('/')[0] ?? '');
   }
 }

@@ -1,7 +1,7 @@
 import { posix } from 'node:path';
 import type { DiskFile, SimulatedDisk } from '@polder/core/simulator';
 import type { Host } from '../../runtime/host.ts';
-import { isInside, type OwnFiles } from './own-files.ts';
+import { isInside, type ProgramFiles } from './own-files.ts';
 
 /** A file or directory. */
 export interface Entry {
@@ -42,10 +42,10 @@ const lastInodes = new WeakMap<SimulatedDisk, number>();
  */
 export class Tree {
   readonly #host: Host;
-  readonly #programFiles: OwnFiles;
+  readonly #programFiles: ProgramFiles;
   #hasRestoredDirectories = false;
 
-  constructor(host: Host, own: OwnFiles) {
+  constructor(host: Host, own: ProgramFiles) {
     this.#host = host;
     this.#programFiles = own;
   }
@@ -53,14 +53,14 @@ export class Tree {
   /**
    * Converts a path to its name on the simulated disk, by removing the start directory, which differs between machines.
    */
-  nameOf(path: string): string {
+  toDiskName(path: string): string {
     const { start } = this.#programFiles;
     return path.startsWith(`${start}/`) ? path.slice(start.length + 1) : path;
   }
 
   find(path: string): Entry | null {
     const disk = this.#disk();
-    const name = this.nameOf(path);
+    const name = this.toDiskName(path);
     const file = disk.find(name);
     if (file !== undefined) return { path, isDirectory: false, file };
     const directory = disk.find(`${name}/`);
@@ -85,7 +85,7 @@ export class Tree {
    * Whether a missing directory is created on demand. This applies wherever a real machine could mount a volume:
    * outside the start directory and /tmp.
    */
-  isProvided(path: string): boolean {
+  isCreatedOnDemand(path: string): boolean {
     return !isInside(path, this.#programFiles.start) && !isInside(path, '/tmp');
   }
 
@@ -97,7 +97,7 @@ export class Tree {
   /** Creates an entry and the directories above it that are missing. */
   create(path: string, isDirectory: boolean, mode: number): Entry {
     this.#ensureDirectory(posix.dirname(path));
-    const file = this.#disk().link(this.nameOf(path) + (isDirectory ? '/' : ''));
+    const file = this.#disk().link(this.toDiskName(path) + (isDirectory ? '/' : ''));
     attributes.set(file, newAttributes(this.#nextInode(), mode, Math.floor(this.#host.wallMs())));
     this.#touchParent(path);
     return { path, isDirectory, file };
@@ -105,69 +105,71 @@ export class Tree {
 
   link(entry: Entry, path: string): void {
     this.#ensureDirectory(posix.dirname(path));
-    hardLinkedFiles.add(this.#disk().link(this.nameOf(path), this.stored(entry)));
+    hardLinkedFiles.add(this.#disk().link(this.toDiskName(path), this.copyUp(entry)));
     this.#touchParent(path);
   }
 
   /** Removes an entry, or renames it if `to` is given. Returns the disk's error code, or null. */
   unlink(entry: Entry, to: string | null): string | null {
     const suffix = entry.isDirectory ? '/' : '';
-    const file = this.nameOf(entry.path) + suffix;
+    const file = this.toDiskName(entry.path) + suffix;
     this.#copyUpTree(entry);
     if (to !== null) {
       const replaced = this.find(to);
-      if (replaced !== null) this.stored(replaced);
+      if (replaced !== null) this.copyUp(replaced);
       this.#ensureDirectory(posix.dirname(to));
       this.#touchParent(to);
     }
     this.#touchParent(entry.path);
     const disk = this.#disk();
     const result = disk.execute(
-      to === null ? { type: 'remove', file } : { type: 'rename', file, to: this.nameOf(to) + suffix },
+      to === null ? { type: 'remove', file } : { type: 'rename', file, to: this.toDiskName(to) + suffix },
     );
     return result.type === 'error' ? result.code : null;
   }
 
   /** Returns the entry's file on the simulated disk. A program file is copied up first. */
-  stored(entry: Entry): DiskFile {
+  copyUp(entry: Entry): DiskFile {
     const { path, isDirectory } = entry;
     const existing = entry.file ?? this.find(path)?.file;
     if (existing) return existing;
     const disk = this.#disk();
     const file = disk.install(
-      this.nameOf(path) + (isDirectory ? '/' : ''),
+      this.toDiskName(path) + (isDirectory ? '/' : ''),
       isDirectory ? EMPTY : this.#programFiles.read(path),
     );
-    attributes.set(file, this.attributesOf(entry));
-    if (!isDirectory) disk.install(this.nameOf(path) + WHITEOUT, EMPTY);
+    attributes.set(file, this.getAttributes(entry));
+    if (!isDirectory) disk.install(this.toDiskName(path) + WHITEOUT, EMPTY);
     return file;
   }
 
-  ownBytes({ path }: Entry): Uint8Array {
+  readProgramFile({ path }: Entry): Uint8Array {
     return this.#programFiles.read(path);
   }
 
-  sizeOf({ path, isDirectory, file }: Entry): number {
+  getSize({ path, isDirectory, file }: Entry): number {
     if (isDirectory) return 4_096;
     return file?.visible.length ?? this.#programFiles.find(path)?.size ?? 0;
   }
 
-  linksOf({ path, isDirectory, file }: Entry): number {
+  countLinks({ path, isDirectory, file }: Entry): number {
     if (isDirectory || file === null) return isDirectory ? 2 : 1;
     const disk = this.#disk();
-    if (!hardLinkedFiles.has(file) && disk.find(this.nameOf(path)) === file) return 1;
+    if (!hardLinkedFiles.has(file) && disk.find(this.toDiskName(path)) === file) return 1;
     return [...disk.names()].filter((name) => disk.find(name) === file).length;
   }
 
   /** Returns the entry's attributes. Mutating the result has an effect only if the entry is on the simulated disk. */
-  attributesOf({ path, isDirectory, file }: Entry): Attributes {
+  getAttributes({ path, isDirectory, file }: Entry): Attributes {
     const existing = file === null ? undefined : attributes.get(file);
-    return existing ?? newAttributes(this.#programFiles.find(path)?.inode ?? 0, isDirectory ? 0o755 : 0o644, INSTALLED_MS);
+    return (
+      existing ?? newAttributes(this.#programFiles.find(path)?.inode ?? 0, isDirectory ? 0o755 : 0o644, INSTALLED_MS)
+    );
   }
 
   /** Sets the entry's modification time to now. */
   touch(entry: Entry): void {
-    const entryAttributes = this.attributesOf(entry);
+    const entryAttributes = this.getAttributes(entry);
     entryAttributes.mtimeMs = Math.floor(this.#host.wallMs());
     entryAttributes.ctimeMs = entryAttributes.mtimeMs;
   }
@@ -179,10 +181,10 @@ export class Tree {
 
   #copyUpTree(entry: Entry): void {
     const { path, isDirectory } = entry;
-    this.stored(entry);
+    this.copyUp(entry);
     if (!isDirectory || this.#programFiles.find(path) === null || this.#isHidden(path)) return;
     for (const name of this.list(path)) this.#copyUpTree(this.find(`${path}/${name}`) as Entry);
-    this.#disk().install(this.nameOf(path) + WHITEOUT, EMPTY);
+    this.#disk().install(this.toDiskName(path) + WHITEOUT, EMPTY);
   }
 
   #ensureDirectory(directory: string): void {
@@ -190,7 +192,7 @@ export class Tree {
   }
 
   #isHidden(path: string): boolean {
-    if (this.#disk().find(this.nameOf(path) + WHITEOUT) !== undefined) return true;
+    if (this.#disk().find(this.toDiskName(path) + WHITEOUT) !== undefined) return true;
     return path !== '/' && this.#isHidden(posix.dirname(path));
   }
 

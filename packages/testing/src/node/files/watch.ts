@@ -112,7 +112,8 @@ class StatWatcher extends Watcher {
   constructor(context: Context, kernel: Kernel, path: string, rawOptions: unknown) {
     const { bigint = false, interval = DEFAULT_POLL_MS, persistent } = Object(rawOptions);
     super(context, persistent);
-    const readStats = (): Stats | null => (kernel.find(path) === null ? null : createStats(kernel.status(path, 'stat'), bigint));
+    const readStats = (): Stats | null =>
+      kernel.find(path) === null ? null : createStats(kernel.status(path, 'stat'), bigint);
     const fingerprint = (stats: Stats | null): string =>
       stats === null ? '' : [stats.ino, stats.size, stats.mode, stats.mtimeMs, stats.ctimeMs].join();
     const missingFileStats = createStats(null, bigint);

@@ -5,7 +5,7 @@ import { dirname, isAbsolute, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { argumentChecks, PolderError } from '@polder/core/base';
 import type { Host } from '../../runtime/host.ts';
-import { OwnFiles, findPackageRoot } from '../files/own-files.ts';
+import { findPackageRoot, ProgramFiles } from '../files/own-files.ts';
 import type { Code } from '../processes/machine.ts';
 import { STUBS } from '../stubs/stubs.ts';
 import { Loader, type LoaderOptions } from './loader.ts';
@@ -37,16 +37,16 @@ export interface LoadOptions {
 export interface Harness {
   readonly stubs: Readonly<Record<string, Stub>>;
   /** Called at each start. `load` runs the preloaded modules and the program. */
-  readonly around: (load: () => Promise<void>, loader: Loader, host: Host) => Promise<void>;
+  readonly wrapLoad: (load: () => Promise<void>, loader: Loader, host: Host) => Promise<void>;
 }
 
-export const NO_HARNESS: Harness = { stubs: {}, around: (load) => load() };
+export const NO_HARNESS: Harness = { stubs: {}, wrapLoad: (load) => load() };
 
 export interface Application {
   /** The entry point, including its preloaded modules. */
   readonly main: Code;
   /** Returns the code of a file that the program starts as a process or thread. */
-  readonly codeOf: (file: string) => Code;
+  readonly getCode: (file: string) => Code;
   /** Returns the file and line in the program at which an error was thrown, or null. */
   readonly whereOf: (error: Error) => string | null;
 }
@@ -54,19 +54,24 @@ export interface Application {
 export async function loadApplication(
   program: string | URL,
   { cwd, replace = {}, preload = [], starts = [] }: LoadOptions,
-  { stubs: standIns, around }: Harness = NO_HARNESS,
+  { stubs: standIns, wrapLoad }: Harness = NO_HARNESS,
 ): Promise<Application> {
   const file = requireExistingPath(program, 'The program');
   const sources = new Sources(await loadToolchain());
   const replacements = new Map<string, Target>([
     ...Object.entries({ ...STUBS, ...standIns }),
-    ...Object.entries(replace).map(([key, path]) => [toReplacementKey(key), requireExistingPath(path, 'The replacement')] as const),
+    ...Object.entries(replace).map(
+      ([key, path]) => [toReplacementKey(key), requireExistingPath(path, 'The replacement')] as const,
+    ),
   ]);
   const options = { sources, resolver: new Resolver(sources, replacements), mimeTable: new MimeTable() };
   const preloaded = preload.map((each) => resolvePreload(each, file, sources));
-  const files = compileAhead([...preloaded, file, ...starts.map((each) => requireExistingPath(each, 'The file'))], options);
+  const files = compileAhead(
+    [...preloaded, file, ...starts.map((each) => requireExistingPath(each, 'The file'))],
+    options,
+  );
   const own = createOwnFiles(file, cwd === undefined ? findPackageRoot(file) : toRealPath(cwd), files);
-  const createCode = (entry: string, preloadedFiles: readonly string[], wrap: Harness['around']): Code => ({
+  const createCode = (entry: string, preloadedFiles: readonly string[], wrap: Harness['wrapLoad']): Code => ({
     file: entry,
     own,
     run: (system, host) => {
@@ -79,8 +84,8 @@ export async function loadApplication(
   });
   const locations = new SourceLocations(sources);
   return {
-    main: createCode(file, preloaded, around),
-    codeOf: (entry) => createCode(sources.resolve(entry, entry, 'require') ?? entry, [], NO_HARNESS.around),
+    main: createCode(file, preloaded, wrapLoad),
+    getCode: (entry) => createCode(sources.resolve(entry, entry, 'require') ?? entry, [], NO_HARNESS.wrapLoad),
     whereOf: (error) => locations.whereOf(error),
   };
 }
@@ -96,9 +101,10 @@ function compileAhead(entries: readonly string[], { sources, resolver, mimeTable
   for (const files of [required, optionalFiles]) {
     // The iteration includes files that are added during the loop.
     for (const file of files) {
-      const { record, optional } = (files === required ? sources.compile(file) : tryCompile(sources, file)) ?? {};
+      const { record, optionalImports } =
+        (files === required ? sources.compile(file) : tryCompile(sources, file)) ?? {};
       const requests = (record?.requests ?? []).map((specifier) => [specifier, 'import', files] as const);
-      for (const [specifier, kind, targetSet = optionalFiles] of [...requests, ...(optional ?? [])]) {
+      for (const [specifier, kind, targetSet = optionalFiles] of [...requests, ...(optionalImports ?? [])]) {
         const target = resolver.resolve(file, specifier, kind);
         if (target === null && targetSet === required) {
           missing.add(specifier);
@@ -133,7 +139,10 @@ function toRealPath(location: string | URL): string {
 function requireExistingPath(location: string | URL, description: string): string {
   const usage = "await program(new URL('server.js', import.meta.url), options)";
   if (typeof location !== 'string' && !(location instanceof URL)) {
-    throw argumentChecks.invalidArgument(`${description} must be a path or a URL, but has the type ${typeof location}`, usage);
+    throw argumentChecks.invalidArgument(
+      `${description} must be a path or a URL, but has the type ${typeof location}`,
+      usage,
+    );
   }
   const path = toRealPath(location);
   if (existsSync(path)) return path;
@@ -143,7 +152,10 @@ function requireExistingPath(location: string | URL, description: string): strin
 /** Resolves a preloaded module. As with `node --import`, it may be a package such as `dotenv/config`. */
 function resolvePreload(location: string | URL, program: string, sources: Sources): string {
   const isPackage = typeof location === 'string' && !existsSync(toRealPath(location));
-  return (isPackage ? sources.resolve(program, location, 'import') : null) ?? requireExistingPath(location, 'The preloaded module');
+  return (
+    (isPackage ? sources.resolve(program, location, 'import') : null) ??
+    requireExistingPath(location, 'The preloaded module')
+  );
 }
 
 function toReplacementKey(specifier: string): string {
@@ -155,11 +167,11 @@ function toReplacementKey(specifier: string): string {
  * Returns the real files that a program can see: its working directory, its modules' packages, and all `node_modules`
  * above it.
  */
-function createOwnFiles(file: string, cwd: string, loadedFiles: ReadonlySet<string>): OwnFiles {
+function createOwnFiles(file: string, cwd: string, loadedFiles: ReadonlySet<string>): ProgramFiles {
   const nodeModulesFolders: string[] = [];
   for (let folder = file; folder !== dirname(folder); folder = dirname(folder)) {
     nodeModulesFolders.push(join(dirname(folder), 'node_modules'));
   }
   const linkedFiles = [...loadedFiles].filter((each) => !nodeModulesFolders.some((folder) => each.startsWith(folder)));
-  return new OwnFiles(cwd, [cwd, ...nodeModulesFolders.filter(existsSync), ...linkedFiles.map(findPackageRoot)]);
+  return new ProgramFiles(cwd, [cwd, ...nodeModulesFolders.filter(existsSync), ...linkedFiles.map(findPackageRoot)]);
 }

@@ -11,8 +11,8 @@ import {
   children,
   DynamicImports,
   type Edit,
-  insert,
   getName,
+  insert,
   overwrite,
   type SyntaxNode,
   walk,
@@ -107,7 +107,12 @@ class ModuleTransform {
       hoisted,
       hasTopLevelAwait: this.#hasTopLevelAwait,
     };
-    return { record, head: this.#buildPrologue(), body: applyEdits(this.#code, edits), dynamicImports: dynamic.specifiers };
+    return {
+      record,
+      head: this.#buildPrologue(),
+      body: applyEdits(this.#code, edits),
+      dynamicImports: dynamic.specifiers,
+    };
   }
 
   #buildPrologue(): string {

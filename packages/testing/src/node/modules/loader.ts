@@ -8,7 +8,7 @@ import { GLOBALS, type System } from '../system.ts';
 import { EsModule, type EsModuleOptions, type Importable, SyntheticModule } from './es-module.ts';
 import type { ModuleHooks } from './es-transform.ts';
 import type { MimeTable } from './mime-table.ts';
-import { type Module, type ModuleClass, createModuleClass, type ResolveOptions } from './module-class.ts';
+import { createModuleClass, type Module, type ModuleClass, type ResolveOptions } from './module-class.ts';
 import type { Resolver, Stub, Target } from './resolver.ts';
 import { type Compiled, compileJson, isTranspiled, type ResolveKind, type Sources } from './sources.ts';
 import { IMPORT } from './syntax.ts';
@@ -84,7 +84,7 @@ export class Loader {
     const from = parent?.filename ?? this.entry;
     const isAliased = this.#Module._resolveFilename !== this.#resolveFilename && !resolver.replaces(from, specifier);
     const name = isAliased ? this.#Module._resolveFilename(specifier, parent, false) : specifier;
-    return mimeTable.share(from, specifier, () => this.#require(this.#resolve(from, name, 'require'), parent));
+    return mimeTable.loadCached(from, specifier, () => this.#require(this.#resolve(from, name, 'require'), parent));
   }
 
   /** Implements `import(specifier)` for the file `from`. */
@@ -105,7 +105,7 @@ export class Loader {
   /** Returns the path of a file that exists only on the simulated disk, or throws Node's error. */
   #resolveWritten(from: string, specifier: string, kind: ResolveKind): string {
     const path = specifier.startsWith('file:') ? fileURLToPath(specifier) : resolve(dirname(from), specifier);
-    if (/^(?:[./]|file:)/.test(specifier) && this.system.written(path) !== null) return path;
+    if (/^(?:[./]|file:)/.test(specifier) && this.system.readWrittenFile(path) !== null) return path;
     throw kind === 'import'
       ? nodeError('ERR_MODULE_NOT_FOUND', `Cannot find module '${specifier}' imported from ${from}`)
       : nodeError('MODULE_NOT_FOUND', `Cannot find module '${specifier}'\nRequire stack:\n- ${from}`);
@@ -213,10 +213,11 @@ export class Loader {
   }
 
   #compile(file: string): Compiled {
-    const written = this.system.written(file);
+    const written = this.system.readWrittenFile(file);
     if (written !== null && extname(file) === '.json') return compileJson(written);
     if (written !== null) throw new NotSimulated(`Loading ${file}`, 'the program has written this code itself');
-    if (extname(file) === '.node') throw new NotSimulated(`The native addon ${file}`, undefined, suggestReplacement(file));
+    if (extname(file) === '.node')
+      throw new NotSimulated(`The native addon ${file}`, undefined, suggestReplacement(file));
     return this.#options.sources.compile(file);
   }
 }

@@ -17,7 +17,7 @@ export class MimeTable {
   }
 
   /** Calls `load`, or returns its cached result from an earlier run. */
-  share(importer: string, specifier: string, load: () => unknown): unknown {
+  loadCached(importer: string, specifier: string, load: () => unknown): unknown {
     const isTable = specifier === 'mime-types' || specifier === 'mime-db';
     if (this.#cache === null || !isTable || !READ_ONLY_IMPORTERS.test(importer)) return load();
     const key = `${importer}\n${specifier}`;

@@ -37,7 +37,7 @@ export interface Compiled {
   /** The ES module record, or null for CommonJS and JSON. */
   readonly record: ModuleRecord | null;
   /** The literal specifiers of `require` and `import()` calls. They are optional, because the calls may never run. */
-  readonly optional: readonly (readonly [specifier: string, kind: ResolveKind])[];
+  readonly optionalImports: readonly (readonly [specifier: string, kind: ResolveKind])[];
   /** The source map, if the file was transpiled from TypeScript or JSX. */
   readonly map?: object | undefined;
 }
@@ -123,7 +123,7 @@ export class Sources {
     }
     const head = `function (${IMPORT}, __es, ${COMMONJS_NAMES}) {`;
     const bind = compileFunction(file, head, `${applyEdits(code, importScanner.edits)}\n}`, map);
-    return { bind, record: null, optional: findOptionalSpecifiers(code, importScanner.specifiers), map };
+    return { bind, record: null, optionalImports: findOptionalSpecifiers(code, importScanner.specifiers), map };
   }
 
   #compileModule(file: string, code: string, map?: object): Compiled {
@@ -131,7 +131,7 @@ export class Sources {
     // TypeScript sources also get `require` and friends, because they are often written to be compiled to CommonJS.
     const names = `${IMPORT}, __es${map === undefined ? '' : `, ${COMMONJS_NAMES}`}`;
     const bind = compileFunction(pathToFileURL(file).href, `(${names}) => ${head}`, `${body}\n}`, map);
-    return { bind, record, optional: findOptionalSpecifiers(code, dynamicImports), map };
+    return { bind, record, optionalImports: findOptionalSpecifiers(code, dynamicImports), map };
   }
 
   #isDeclaredModule(file: string): boolean {
@@ -148,7 +148,7 @@ export function isTranspiled(file: string): boolean {
 
 export function compileJson(source: string): Compiled {
   const run = (...[, , , , module]: unknown[]): void => void (Object(module).exports = JSON.parse(source));
-  return { bind: () => run, record: null, optional: [] };
+  return { bind: () => run, record: null, optionalImports: [] };
 }
 
 /** Compiles the wrapper function of a file. `head` must be a single line, to preserve line numbers. */
@@ -164,7 +164,7 @@ function compileFunction(filename: string, head: string, body: string, map?: obj
   return new Script(codeWithMap, { filename, lineOffset: -1 }).runInThisContext();
 }
 
-function findOptionalSpecifiers(code: string, importSpecifiers: readonly string[]): Compiled['optional'] {
+function findOptionalSpecifiers(code: string, importSpecifiers: readonly string[]): Compiled['optionalImports'] {
   const requireCalls = [...code.replace(COMMENT_LINES, '').matchAll(REQUIRE)];
   return [
     ...requireCalls.map(([, , specifier = '']) => [specifier, 'require'] as const),

@@ -2,10 +2,10 @@
 import { EventEmitter } from 'node:events';
 import { nodeError } from '../errors.ts';
 import { NotSimulated } from '../not-simulated.ts';
-import { type Context, findCallback, type Handle, createDispatcher } from './context.ts';
+import { type Context, createDispatcher, findCallback, type Handle } from './context.ts';
 import { afterLookupDelay } from './dns.ts';
-import { validatePort, lookupError, rejectOptions, systemError } from './error.ts';
-import { toAddressInfo, type Endpoint } from './host-names.ts';
+import { lookupError, rejectOptions, systemError, validatePort } from './error.ts';
+import { type Endpoint, toAddressInfo } from './host-names.ts';
 import { isBroadcast, isMulticast, type Receiver } from './network.ts';
 import { matchInstancesOf } from './server.ts';
 
@@ -156,7 +156,10 @@ class Socket extends EventEmitter {
   }
 
   connect(port: unknown, ...args: readonly unknown[]): void {
-    const to = { port: validatePort(port, 'Port', 1), address: (typeof args[0] === 'string' && args[0]) || 'localhost' };
+    const to = {
+      port: validatePort(port, 'Port', 1),
+      address: (typeof args[0] === 'string' && args[0]) || 'localhost',
+    };
     if (this.#remote !== null) throw nodeError('ERR_SOCKET_DGRAM_IS_CONNECTED', 'Already connected');
     const onConnect = findCallback<(error?: unknown) => void>(args);
     this.#whenBound(() => {

@@ -3,7 +3,7 @@ import { isIP } from 'node:net';
 import { promisify } from 'node:util';
 import { nodeError } from '../errors.ts';
 import { type Exports, withStubs } from '../not-simulated.ts';
-import { type Context, findCallback, createDispatcher } from './context.ts';
+import { type Context, createDispatcher, findCallback } from './context.ts';
 import { lookupError } from './error.ts';
 
 const LOOKUP_US = 100;
@@ -18,8 +18,12 @@ interface LookupResult {
 }
 
 function createQueries({ network }: Context): { lookup: Query; records: Record<string, Query> } {
-  const lookup = (hostname: string, lookupOptions?: number | { family?: number | string; all?: boolean }): LookupResult | LookupResult[] => {
-    const { family = 0, all = false } = typeof lookupOptions === 'number' ? { family: lookupOptions } : (lookupOptions ?? {});
+  const lookup = (
+    hostname: string,
+    lookupOptions?: number | { family?: number | string; all?: boolean },
+  ): LookupResult | LookupResult[] => {
+    const { family = 0, all = false } =
+      typeof lookupOptions === 'number' ? { family: lookupOptions } : (lookupOptions ?? {});
     const addresses = network.lookup(hostname, Number(String(family).replace('IPv', '')));
     const results = addresses.map((address) => ({ address, family: isIP(address) }));
     if (results[0] === undefined) throw lookupError(hostname);
@@ -34,9 +38,9 @@ function createQueries({ network }: Context): { lookup: Query; records: Record<s
     return options?.ttl === true ? addresses.map((address) => ({ address, ttl: 30 })) : addresses;
   };
   const reverse = (address: string): string[] => {
-    const [member] = isIP(address) === 0 ? [] : network.names.membersOf(address);
+    const [member] = isIP(address) === 0 ? [] : network.names.findMembers(address);
     if (member === undefined) throw createQueryError('getHostByAddr', 'ENOTFOUND', address);
-    return [network.names.hostnameOf(member)];
+    return [network.names.getHostname(member)];
   };
   const resolve = (hostname: string, type = 'A'): unknown =>
     query(type.slice(0, 1) + type.slice(1).toLowerCase(), hostname);
@@ -66,7 +70,8 @@ export function createDnsModule(context: Context): Exports {
       afterLookupDelay(context, () => callback(...outcome));
     };
   const { lookup, records } = createQueries(context);
-  const spread = (result: unknown): unknown[] => (Array.isArray(result) ? [result] : Object.values(result as LookupResult));
+  const spread = (result: unknown): unknown[] =>
+    Array.isArray(result) ? [result] : Object.values(result as LookupResult);
   const createModule = (name: string, adapt: (query: Query) => unknown, extraExports: Exports): Exports => {
     const methods = Object.fromEntries(Object.entries(records).map(([key, query]) => [key, adapt(query)]));
     // All name servers return the same records and each name has one address family, so these settings are no-ops.
@@ -97,14 +102,19 @@ export function createOsNetworkFunctions({ host, network }: Context): Exports {
   };
   const zeroMac = '00:00:00:00:00:00';
   return {
-    hostname: () => network.names.hostnameOf(host.member),
+    hostname: () => network.names.getHostname(host.member),
     networkInterfaces: () => ({
       lo: [
         createInterfaceInfo('127.0.0.1', '255.0.0.0', 8, zeroMac),
         { ...createInterfaceInfo('::1', `${'ffff:'.repeat(7)}ffff`, 128, zeroMac), scopeid: 0 },
       ],
       eth0: [
-        createInterfaceInfo(network.address, '255.255.255.0', 24, `02:42:0a:00:00:${host.member.toString(16).padStart(2, '0')}`),
+        createInterfaceInfo(
+          network.address,
+          '255.255.255.0',
+          24,
+          `02:42:0a:00:00:${host.member.toString(16).padStart(2, '0')}`,
+        ),
       ],
     }),
   };

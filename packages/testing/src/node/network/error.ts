@@ -35,7 +35,11 @@ export function systemError(syscall: string, code: SystemCode, endpoint?: Endpoi
     code,
     syscall,
   });
-  return Object.assign(error, endpoint && { address: endpoint.address }, endpoint && endpoint.port > 0 && { port: endpoint.port });
+  return Object.assign(
+    error,
+    endpoint && { address: endpoint.address },
+    endpoint && endpoint.port > 0 && { port: endpoint.port },
+  );
 }
 
 export function lookupError(hostname: string): Error {

@@ -199,7 +199,8 @@ function toUndiciCause(error: unknown): unknown {
 function createResponse(incoming: http.IncomingMessage, call: Call, isRedirected: boolean): Response {
   const { statusCode: status = 500, statusMessage: statusText = '', rawHeaders } = incoming;
   const hasBody = !STATUSES_WITHOUT_BODY.includes(status) && call.method !== 'HEAD';
-  const isFullyReceived = incoming.complete && !incoming.destroyed && incoming.headers['content-encoding'] === undefined;
+  const isFullyReceived =
+    incoming.complete && !incoming.destroyed && incoming.headers['content-encoding'] === undefined;
   let body: Uint8Array | ReadableStream<Uint8Array> | null = null;
   if (hasBody) body = isFullyReceived ? new Uint8Array(incoming.read() ?? 0) : createBodyStream(incoming, call.signal);
   if (!hasBody || isFullyReceived) incoming.on('error', () => {}).resume();
@@ -243,7 +244,8 @@ function createBodyStream(incoming: http.IncomingMessage, signal: AbortSignal | 
 const ALLOW_PARTIAL_INPUT = { finishFlush: zlib.constants.Z_SYNC_FLUSH };
 const DECODERS: Readonly<Record<string, (bytes: Buffer) => Buffer>> = {
   gzip: (bytes) => zlib.gunzipSync(bytes, ALLOW_PARTIAL_INPUT),
-  deflate: (bytes) => (((bytes[0] ?? 0) & 15) === 8 ? zlib.inflateSync : zlib.inflateRawSync)(bytes, ALLOW_PARTIAL_INPUT),
+  deflate: (bytes) =>
+    (((bytes[0] ?? 0) & 15) === 8 ? zlib.inflateSync : zlib.inflateRawSync)(bytes, ALLOW_PARTIAL_INPUT),
   br: (bytes) => zlib.brotliDecompressSync(bytes, { finishFlush: zlib.constants.BROTLI_OPERATION_FLUSH }),
 };
 
@@ -261,7 +263,9 @@ function createDecoder(encoding = ''): (chunk: Buffer) => Buffer {
   let given = 0;
   return (chunk) => {
     compressed = Buffer.concat([compressed, chunk]);
-    const added = names.reduceRight<Buffer>((bytes, name) => DECODERS[name]?.(bytes) ?? bytes, compressed).subarray(given);
+    const added = names
+      .reduceRight<Buffer>((bytes, name) => DECODERS[name]?.(bytes) ?? bytes, compressed)
+      .subarray(given);
     given += added.length;
     return added;
   };

@@ -19,12 +19,12 @@ export class HostNames {
     });
   }
 
-  hostnameOf(member: number): string {
+  getHostname(member: number): string {
     return this.#hostnames[member - 1] ?? `member-${member}`;
   }
 
   /** Returns the members that have this name or address. */
-  membersOf(host: string): number[] {
+  findMembers(host: string): number[] {
     const name = host.toLowerCase().replace(/\.$/, '');
     return this.#hostnames.flatMap((hostname, index) =>
       [hostname, `member-${index + 1}`, getMemberAddress(index + 1)].includes(name) ? [index + 1] : [],

@@ -99,7 +99,9 @@ interface Head {
 export function createDatedResponseClass(Base: new (...args: never[]) => object, context: Context): unknown {
   function storeHeader(this: Head, firstLine: string, headers: object | null): void {
     const { sendDate } = this;
-    const names = Array.isArray(headers) ? headers.flat().filter((_, index) => index % 2 === 0) : Object.keys(headers ?? {});
+    const names = Array.isArray(headers)
+      ? headers.flat().filter((_, index) => index % 2 === 0)
+      : Object.keys(headers ?? {});
     (Base.prototype as Head)._storeHeader.call(this, firstLine, headers);
     if (!sendDate || names.some((name) => /^date$/i.test(name))) return;
     this._header = this._header.replace(/\r\nDate: [^\r]*/, `\r\nDate: ${formatHttpDate(context)}`);
@@ -133,7 +135,8 @@ export function enforceTimeouts(netServer: NetServer, { host }: Context): void {
     cancel = host.setTimer(1_000 * (server.connectionsCheckingInterval ?? 30_000), check, () => false);
     const previousStarts = requestStarts;
     requestStarts = new Map();
-    for (const { socket, incoming } of getInternalField<{ active(): Parser[] }>(server, '.connections')?.active() ?? []) {
+    for (const { socket, incoming } of getInternalField<{ active(): Parser[] }>(server, '.connections')?.active() ??
+      []) {
       const previousStart = previousStarts.get(socket);
       const hasHeaders = incoming?.complete === false;
       // If the socket has written a response since the last check, this may be a new request.

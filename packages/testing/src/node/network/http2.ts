@@ -1,7 +1,7 @@
 import * as http from 'node:http';
 import * as http2 from 'node:http2';
-import { type Context, findCallback, findOptions, createDispatcher } from './context.ts';
-import { enforceTimeouts, createDatedResponseClass, formatHttpDate, getInternalField } from './http.ts';
+import { type Context, createDispatcher, findCallback, findOptions } from './context.ts';
+import { createDatedResponseClass, enforceTimeouts, formatHttpDate, getInternalField } from './http.ts';
 import { createListen } from './server.ts';
 import { connectSocket, Socket } from './socket.ts';
 import { connectSecurely, enableTls, TLSSocket, type TlsOptions } from './tls.ts';
@@ -27,7 +27,9 @@ export function createHttp2Module(context: Context): Record<string, unknown> {
     return adaptSession(session);
   };
   const adaptServer = <Server extends http2.Http2Server | http2.Http2SecureServer>(server: Server): Server => {
-    (server as http2.Http2Server).prependListener('stream', (stream) => addDateHeader(withVirtualTimeout(stream, context), context));
+    (server as http2.Http2Server).prependListener('stream', (stream) =>
+      addDateHeader(withVirtualTimeout(stream, context), context),
+    );
     (server as http2.Http2Server).prependListener('session', adaptSession);
     return Object.assign(server, { listen: createListen(context) });
   };
@@ -126,7 +128,9 @@ function addDateHeader(stream: http2.ServerHttp2Stream, context: Context): void 
     const isList = Array.isArray(headers);
     const names = isList ? headers.filter((_, index) => index % 2 === 0) : Object.keys(headers);
     if (options.sendDate === false || names.some((name) => /^date$/i.test(name))) return respond(headers, options);
-    const headersWithDate = isList ? [...headers, 'date', formatHttpDate(context)] : { ...(headers as object), date: formatHttpDate(context) };
+    const headersWithDate = isList
+      ? [...headers, 'date', formatHttpDate(context)]
+      : { ...(headers as object), date: formatHttpDate(context) };
     respond(headersWithDate as http2.OutgoingHttpHeaders, options);
   };
 }

@@ -8,7 +8,10 @@ import { createNetModule } from './server.ts';
 import { createTlsModule } from './tls.ts';
 
 /** Returns a factory for each of Node's network modules, so that a process creates only those that it loads. */
-export function createNetworkModuleFactories(context: Context, load: (name: string) => unknown): Record<string, () => unknown> {
+export function createNetworkModuleFactories(
+  context: Context,
+  load: (name: string) => unknown,
+): Record<string, () => unknown> {
   return {
     dgram: () => withStubs('node:dgram', createDgramModule(context)),
     dns: () => createDnsModule(context),

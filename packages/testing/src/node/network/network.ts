@@ -2,7 +2,7 @@ import { isIP } from 'node:net';
 import type { Host } from '../../runtime/host.ts';
 import { Connection, type ConnectionAddress, type Wire } from './connection.ts';
 import { systemError } from './error.ts';
-import { getMemberAddress, type Endpoint, type HostNames, isLoopback, NO_PORT } from './host-names.ts';
+import { type Endpoint, getMemberAddress, type HostNames, isLoopback, NO_PORT } from './host-names.ts';
 import { decodeSegment, encodeSegment, type Segment } from './segment.ts';
 
 export const LOOPBACK_US = 10;
@@ -65,7 +65,7 @@ export class Network {
   lookup(host: string, family = 0): string[] {
     if (isIP(host) !== 0) return [host];
     if (/^localhost\.?$/i.test(host)) return [family === 6 ? '::1' : '127.0.0.1'];
-    return family === 6 ? [] : this.names.membersOf(host).map(getMemberAddress);
+    return family === 6 ? [] : this.names.findMembers(host).map(getMemberAddress);
   }
 
   /** Whether a server of this member accepts connections to this address. */
@@ -193,7 +193,8 @@ export class Network {
 
   #bind<Bound extends Binding>(syscall: string, all: Set<Bound>, wanted: Bound): Bound {
     const { address, group } = wanted;
-    const isLocalAddress = isWildcard(address) || isLoopback(address) || address === this.address || isMulticast(address);
+    const isLocalAddress =
+      isWildcard(address) || isLoopback(address) || address === this.address || isMulticast(address);
     if (!isLocalAddress && wanted.port !== NO_PORT) throw systemError(syscall, 'EADDRNOTAVAIL', wanted);
     let port = wanted.port || FIRST_FREE_PORT;
     const isTaken = (other: Bound): boolean => other.port === port;
@@ -240,7 +241,9 @@ export class Network {
   }
 
   #memberAt(address: string): number | undefined {
-    return isLoopback(address) ? this.#host.member : this.#host.members.find((each) => getMemberAddress(each) === address);
+    return isLoopback(address)
+      ? this.#host.member
+      : this.#host.members.find((each) => getMemberAddress(each) === address);
   }
 }
 

@@ -28,15 +28,7 @@ const EMPTY = new Uint8Array();
 const header = new Uint8Array(HEADER_BYTES);
 const view = new DataView(header.buffer);
 
-export function encodeSegment({
-  kind,
-  from,
-  to,
-  sequence,
-  acknowledged,
-  windowEdge,
-  payload,
-}: Segment): Uint8Array {
+export function encodeSegment({ kind, from, to, sequence, acknowledged, windowEdge, payload }: Segment): Uint8Array {
   const frame = new Uint8Array(HEADER_BYTES + payload.length);
   view.setUint8(0, KINDS.indexOf(kind));
   for (const [index, number] of [from, to, sequence, acknowledged].entries()) view.setUint32(1 + 4 * index, number);

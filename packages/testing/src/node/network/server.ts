@@ -5,10 +5,10 @@
 import * as net from 'node:net';
 import { nodeError } from '../errors.ts';
 import type { Connection } from './connection.ts';
-import { type Context, makeCallable, findCallback, type Handle, createDispatcher } from './context.ts';
-import { validatePort, lookupError, rejectOptions } from './error.ts';
-import { toAddressInfo, type Endpoint, NO_PORT } from './host-names.ts';
-import { type ConnectOptions, connectSocket, Socket, type SocketOptions, parseConnectArguments } from './socket.ts';
+import { type Context, createDispatcher, findCallback, type Handle, makeCallable } from './context.ts';
+import { lookupError, rejectOptions, validatePort } from './error.ts';
+import { type Endpoint, NO_PORT, toAddressInfo } from './host-names.ts';
+import { type ConnectOptions, connectSocket, parseConnectArguments, Socket, type SocketOptions } from './socket.ts';
 
 const UNSUPPORTED = {
   fd: 'simulated sockets have no file descriptors',
@@ -152,7 +152,10 @@ export function createServerClass<ServerType extends net.Server>(
 }
 
 /** Makes `instanceof Class` true for all instances of `Base`. Subclasses of `Class` are not affected. */
-export function matchInstancesOf<Class extends object>(Class: Class, Base: abstract new (...args: never[]) => object): Class {
+export function matchInstancesOf<Class extends object>(
+  Class: Class,
+  Base: abstract new (...args: never[]) => object,
+): Class {
   const { prototype } = Class as { prototype?: object };
   function hasInstance(this: { prototype: object }, value: object): boolean {
     return this.prototype === prototype
@@ -169,9 +172,12 @@ export function createNetModule(context: Context): Record<string, unknown> {
       super(context, options);
     }
   };
-  const CallableSocket = makeCallable(matchInstancesOf(Object.defineProperty(BoundSocket, 'name', { value: 'Socket' }), Socket));
+  const CallableSocket = makeCallable(
+    matchInstancesOf(Object.defineProperty(BoundSocket, 'name', { value: 'Socket' }), Socket),
+  );
   const Server = matchInstancesOf(createServerClass(net.Server, context), net.Server);
-  const connect = (...args: readonly unknown[]): Socket => connectSocket(new BoundSocket(parseConnectArguments(args)), args);
+  const connect = (...args: readonly unknown[]): Socket =>
+    connectSocket(new BoundSocket(parseConnectArguments(args)), args);
   const { isIP, isIPv4, isIPv6, BlockList, SocketAddress } = net;
   return {
     ...{ isIP, isIPv4, isIPv6, BlockList, SocketAddress, Server, connect },

@@ -3,9 +3,9 @@ import { addAbortSignal, Duplex } from 'node:stream';
 import { nodeError } from '../errors.ts';
 import { NotSimulated } from '../not-simulated.ts';
 import type { Connection } from './connection.ts';
-import { type Context, findCallback, type Handle, type Dispatch, createDispatcher } from './context.ts';
-import { validatePort, lookupError, rejectOptions, systemError } from './error.ts';
-import { toAddressInfo, type Endpoint, NO_PORT } from './host-names.ts';
+import { type Context, createDispatcher, type Dispatch, findCallback, type Handle } from './context.ts';
+import { lookupError, rejectOptions, systemError, validatePort } from './error.ts';
+import { type Endpoint, NO_PORT, toAddressInfo } from './host-names.ts';
 import { LOOPBACK_US } from './network.ts';
 
 /** Linux's default idle time before the first keep-alive probe. */
@@ -152,7 +152,9 @@ export class Socket extends Duplex {
     // Node tries both addresses of `localhost`.
     const localAddresses = ['127.0.0.1', '::1', ...(isClient ? [network.address] : [])];
     const listeningAddress =
-      host === 'localhost' && !options.family && localAddresses.find((address) => network.isListening({ address, port }));
+      host === 'localhost' &&
+      !options.family &&
+      localAddresses.find((address) => network.isListening({ address, port }));
     const addresses = listeningAddress ? [listeningAddress] : network.lookup(host, options.family);
     proceed(addresses.length === 0 ? lookupError(host) : null, addresses);
   }
@@ -215,7 +217,7 @@ export class Socket extends Duplex {
           this.connecting = false;
           this.#touch();
           this.emit('connect');
-          this.release();
+          this.flushDeferredWrite();
           this.emit('ready');
         }),
       onData: (bytes) =>
@@ -245,19 +247,19 @@ export class Socket extends Duplex {
     this.read(0);
   }
 
-  /** Whether writes may be sent. A subclass must call `release` when this becomes true. */
+  /** Whether writes may be sent. A subclass must call `flushDeferredWrite` when this becomes true. */
   protected isReady(): boolean {
     return !this.connecting && this.#connection !== null;
   }
 
-  protected release(): void {
+  protected flushDeferredWrite(): void {
     const deferredWrite = this.#deferredWrite;
     this.#deferredWrite = null;
     deferredWrite?.();
   }
 
   /** Sends protocol bytes, such as a handshake, that are not the program's data. */
-  protected sendOwn(bytes: Buffer): void {
+  protected sendProtocolBytes(bytes: Buffer): void {
     this.#connection?.write(bytes, () => {});
   }
 

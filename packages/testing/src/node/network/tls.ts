@@ -10,7 +10,7 @@ import { NotSimulated } from '../not-simulated.ts';
 import { type Context, findCallback, findOptions } from './context.ts';
 import { rejectOptions } from './error.ts';
 import { createServerClass, matchInstancesOf } from './server.ts';
-import { type ConnectOptions, connectSocket, Socket, parseConnectArguments } from './socket.ts';
+import { type ConnectOptions, connectSocket, parseConnectArguments, Socket } from './socket.ts';
 
 /** The prefix of a handshake line. Real handshakes begin with the same byte, so protocol sniffing works. */
 const HELLO = '\x16TLS ';
@@ -98,7 +98,7 @@ export class TLSSocket extends Socket {
   }
 
   #sendHello(hello: Hello): void {
-    this.sendOwn(Buffer.from(`${HELLO}${JSON.stringify(hello)}\n`));
+    this.sendProtocolBytes(Buffer.from(`${HELLO}${JSON.stringify(hello)}\n`));
   }
 
   protected override isReady(): boolean {
@@ -120,7 +120,7 @@ export class TLSSocket extends Socket {
     this.secureConnecting = false;
     this.emit('secure');
     if (this.#options.isServer !== true) this.emit('secureConnect');
-    this.release();
+    this.flushDeferredWrite();
     const rest = this.#handshakeBytes.subarray(end + 1);
     return rest.length === 0 || super.receive(rest);
   }

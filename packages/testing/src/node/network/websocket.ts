@@ -98,7 +98,12 @@ class Client extends EventTarget {
       size.writeUIntBE(length, 2, 6);
       // An all-zero mask keeps the payload readable in reports. Masking only exists to protect proxies.
       this.#socket?.write(
-        Buffer.concat([Buffer.from([128 | opcode, 128 | lengthCode]), size.subarray(8 - bytes), Buffer.alloc(4), payload]),
+        Buffer.concat([
+          Buffer.from([128 | opcode, 128 | lengthCode]),
+          size.subarray(8 - bytes),
+          Buffer.alloc(4),
+          payload,
+        ]),
       );
     });
   }
@@ -110,7 +115,9 @@ class Client extends EventTarget {
       const [first = 0, lengthCode = 0] = buffered;
       const start = lengthCode < 126 ? 2 : lengthCode === 126 ? 4 : 10;
       if (buffered.length < start) return;
-      const end = start + (lengthCode < 126 ? lengthCode : lengthCode === 126 ? buffered.readUInt16BE(2) : buffered.readUIntBE(4, 6));
+      const end =
+        start +
+        (lengthCode < 126 ? lengthCode : lengthCode === 126 ? buffered.readUInt16BE(2) : buffered.readUIntBE(4, 6));
       if (buffered.length < end) return;
       this.#buffered = buffered.subarray(end);
       this.#onFrame(first & 15, first >= 128, buffered.subarray(start, end));

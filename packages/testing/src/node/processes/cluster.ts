@@ -88,10 +88,16 @@ class Primary extends EventEmitter {
       this.emit(event, worker, ...rest);
     };
     let requestDisconnect = (): void => {};
-    const child = new ChildProcess(running, exec, args, { ...options, env: { ...createChildEnv(running), ...env } }, (workerProcess) => {
-      const self = becomeWorker(workerProcess, id, (report) => running.later(() => report(worker, emitOnBoth)));
-      requestDisconnect = () => workerProcess.later(() => self.disconnect());
-    });
+    const child = new ChildProcess(
+      running,
+      exec,
+      args,
+      { ...options, env: { ...createChildEnv(running), ...env } },
+      (workerProcess) => {
+        const self = becomeWorker(workerProcess, id, (report) => running.schedule(() => report(worker, emitOnBoth)));
+        requestDisconnect = () => workerProcess.schedule(() => self.disconnect());
+      },
+    );
     const worker: Worker = new Worker(id, child, requestDisconnect, (signal) => child.kill(signal));
     worker.on('message', (...message) => this.emit('message', worker, ...message));
     child.once('disconnect', () => {
@@ -133,7 +139,7 @@ function becomeWorker(running: RunningProcess, id: number, report: (callback: Re
   const self: Worker = new Worker(id, channel, requestDisconnect, () => {
     self.exitedAfterDisconnect = true;
     report((worker) => (worker.exitedAfterDisconnect = true));
-    running.later(() => running.exit(0));
+    running.schedule(() => running.exit(0));
   });
   self.state = 'online';
   channel.once('disconnect', () => {

@@ -4,7 +4,7 @@ import { constants } from 'node:os';
 import { posix } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { nodeError } from '../errors.ts';
-import { findCallback, type Handle, findOptions, createDispatcher } from '../network/context.ts';
+import { createDispatcher, findCallback, findOptions, type Handle } from '../network/context.ts';
 import { rejectOptions } from '../network/error.ts';
 import { type Exports, NotSimulated, withStubs } from '../not-simulated.ts';
 import type { Code, Exit, RunningProcess } from './machine.ts';
@@ -36,7 +36,7 @@ type SendCallback = (error: Error | null) => void;
 /** Returns the code of the file that a program starts. */
 export function resolveCode(running: RunningProcess, file: string | URL): Code {
   const path = file instanceof URL ? fileURLToPath(file) : posix.resolve(running.process.cwd(), file);
-  return running.machine.options.codeOf(path);
+  return running.machine.options.getCode(path);
 }
 
 /** Returns the environment that a new process or thread gets. */
@@ -74,14 +74,16 @@ class ChannelEnd {
     emitter.on('newListener', (event) => event === 'message' && process.nextTick(() => this.#deliver()));
   }
 
-  get isAwaited(): boolean {
-    return this.#emitter.connected && this.#emitter.listenerCount('message') + this.#emitter.listenerCount('disconnect') > 0;
+  get hasListeners(): boolean {
+    return (
+      this.#emitter.connected && this.#emitter.listenerCount('message') + this.#emitter.listenerCount('disconnect') > 0
+    );
   }
 
   /** Closes both ends, after the in-flight messages are delivered. */
   close(): void {
     this.#emitter.connected = false;
-    for (const side of [this, this.other]) side.#running.later(() => side.#onClosed());
+    for (const side of [this, this.other]) side.#running.schedule(() => side.#onClosed());
   }
 
   #onClosed(): void {
@@ -105,8 +107,8 @@ class ChannelEnd {
     }
     const copy: unknown = isAdvanced ? structuredClone(message) : JSON.parse(JSON.stringify(message));
     const { other } = this;
-    if (this.#running.isOver) return false;
-    other.#running.later(() => {
+    if (this.#running.hasEnded) return false;
+    other.#running.schedule(() => {
       other.#waiting.push(copy);
       other.#deliver();
     });
@@ -154,17 +156,24 @@ export class ChildProcess extends EventEmitter {
     rejectFlags('`fork`', options);
     const dispatch = createDispatcher(parent.context);
     // A channel with listeners keeps both processes alive.
-    const handle: Handle = { keepsAlive: () => this.#isReferenced || parentEnd.isAwaited, release: () => parentEnd.close() };
+    const handle: Handle = {
+      keepsAlive: () => this.#isReferenced || parentEnd.hasListeners,
+      release: () => parentEnd.close(),
+    };
     const onExit = (exit: Exit): void => {
-      parent.later(() => {
+      parent.schedule(() => {
         parent.context.handles.delete(handle);
         [this.exitCode, this.signalCode] = exit;
         dispatch(() => this.emit('exit', ...exit));
       });
-      parent.later(() => dispatch(() => this.emit('close', ...exit)));
+      parent.schedule(() => dispatch(() => this.emit('close', ...exit)));
     };
     const isSilent = (streams[1] ?? streams[0]) === 'ignore';
-    const launch = { code: resolveCode(parent, file), args: args.map(String), env: createChildEnv(parent, options.env) };
+    const launch = {
+      code: resolveCode(parent, file),
+      args: args.map(String),
+      env: createChildEnv(parent, options.env),
+    };
     const child = parent.machine.launch({ ...launch, parent, isSilent, onExit });
     this.#child = child;
     this.pid = child.pid;
@@ -172,10 +181,13 @@ export class ChildProcess extends EventEmitter {
     parentEnd.other = new ChannelEnd(child, child.process, options.serialization === 'advanced');
     parentEnd.other.other = parentEnd;
     parent.context.handles.add(handle);
-    child.context.handles.add({ keepsAlive: () => parentEnd.other.isAwaited, release: () => parentEnd.other.close() });
+    child.context.handles.add({
+      keepsAlive: () => parentEnd.other.hasListeners,
+      release: () => parentEnd.other.close(),
+    });
     child.process.chdir(posix.resolve(parent.process.cwd(), options.cwd ?? ''));
     prepare?.(child);
-    child.later(() => child.run());
+    child.schedule(() => child.run());
     process.nextTick(() => this.emit('spawn'));
     this.#applyTimeoutAndSignal(parent, options);
   }
@@ -196,7 +208,7 @@ export class ChildProcess extends EventEmitter {
 
   kill(signal: string | number = 'SIGTERM'): boolean {
     const name = parseSignal(signal);
-    if (this.#child.isOver) return false;
+    if (this.#child.hasEnded) return false;
     if (name !== null) this.#child.signal(name);
     this.killed = true;
     return true;
@@ -229,6 +241,7 @@ export function parseSignal(signal: string | number): string | null {
   if (signal === 0) return null;
   const [name] = Object.entries(constants.signals).find((entry) => entry.includes(signal)) ?? [];
   if (name === undefined) throw nodeError('ERR_UNKNOWN_SIGNAL', `Unknown signal: ${signal}`, TypeError);
-  if (STOP_SIGNALS.includes(name)) throw new NotSimulated(`The signal ${name}`, 'only the fault `pause` stops a member');
+  if (STOP_SIGNALS.includes(name))
+    throw new NotSimulated(`The signal ${name}`, 'only the fault `pause` stops a member');
   return name;
 }

@@ -28,7 +28,11 @@ describe('the peer of a member', () => {
   });
 
   it('sees an exiting process close its connections and refuse new ones', async () => {
-    const { lines } = await runProgram(createPeersProgram('', 'process.exit(1);'), { members: 2, mayStop: true, faultPhaseUs: 10_000 });
+    const { lines } = await runProgram(createPeersProgram('', 'process.exit(1);'), {
+      members: 2,
+      mayStop: true,
+      faultPhaseUs: 10_000,
+    });
     expect(lines).toEqual(['2: closed', '2: ECONNREFUSED']);
   });
 
@@ -63,11 +67,17 @@ describe('in a rolling restart', () => {
   };
 
   it('a program that closes its server loses no request, and ends by itself', async () => {
-    expect(await runRollingRestart(`process.on('SIGTERM', () => server.close());`)).toEqual({ exits: true, loses: false });
+    expect(await runRollingRestart(`process.on('SIGTERM', () => server.close());`)).toEqual({
+      exits: true,
+      loses: false,
+    });
   });
 
   it('a program that exits immediately loses requests', async () => {
-    expect(await runRollingRestart(`process.on('SIGTERM', () => process.exit());`)).toEqual({ exits: true, loses: true });
+    expect(await runRollingRestart(`process.on('SIGTERM', () => process.exit());`)).toEqual({
+      exits: true,
+      loses: true,
+    });
   });
 
   it('a program without a handler is ended by the signal', async () => {

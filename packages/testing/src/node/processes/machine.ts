@@ -12,7 +12,7 @@ import type { Network } from '../network/network.ts';
 import { type Exports, NotSimulated } from '../not-simulated.ts';
 import type { StartOptions } from '../process.ts';
 import { Realm } from '../realm/realm.ts';
-import { type System, createSystem } from '../system.ts';
+import { createSystem, type System } from '../system.ts';
 import { createClusterModule } from './cluster.ts';
 import { createChildProcessModule, parseSignal } from './fork.ts';
 import { createChannelGlobals, createWorkerThreadsModule } from './threads.ts';
@@ -55,7 +55,7 @@ export interface MachineOptions extends Pick<StartOptions, 'polder' | 'print'> {
   readonly network: Network;
   readonly main: Pick<Launch, 'code' | 'args' | 'env'>;
   /** Returns the code of a file that the program starts, or throws. */
-  readonly codeOf: (file: string) => Code;
+  readonly getCode: (file: string) => Code;
 }
 
 export class Machine {
@@ -172,7 +172,7 @@ export class RunningProcess {
   readonly roles: { cluster?: Exports; thread?: Exports } = {};
   /** Whether the process exits when its event loop is empty. A member's main process does so only after SIGTERM. */
   endsWhenIdle = true;
-  isOver = false;
+  hasEnded = false;
   readonly #timers = new Map<() => void, () => boolean>();
   #diskOperations = 0;
   #isExiting = false;
@@ -187,7 +187,7 @@ export class RunningProcess {
     this.number = number;
     const handles = new Set<Handle>();
     this.context = { host: this.#createHost(), network, handles, enter: () => this.#enter() };
-    const printLine = (line: string): void => void (this.isOver || isSilent || print(line));
+    const printLine = (line: string): void => void (this.hasEnded || isSilent || print(line));
     const channels = createChannelGlobals(this);
     this.system = createSystem(
       this.context,
@@ -223,13 +223,13 @@ export class RunningProcess {
   }
 
   /** Schedules a callback in this process, in FIFO order. It is dropped if the process exits first. */
-  later(callback: () => void): void {
+  schedule(callback: () => void): void {
     this.context.host.setTimer(IPC_LATENCY_US, callback);
   }
 
   /** Like `process.exit`, except that it returns. */
   exit(exitCode?: number | string): void {
-    if (this.isOver) return;
+    if (this.hasEnded) return;
     const { process } = this;
     if (exitCode !== undefined) process.exitCode = exitCode;
     if (!this.#isExiting) {
@@ -240,7 +240,7 @@ export class RunningProcess {
   }
 
   signal(name: string): void {
-    this.later(() => {
+    this.schedule(() => {
       const isHandled = name !== 'SIGKILL' && this.process.emit(name, name, Reflect.get(constants.signals, name));
       if (!isHandled && !IGNORED_SIGNALS.includes(name)) this.end([null, name]);
     });
@@ -248,12 +248,12 @@ export class RunningProcess {
 
   onError(error: unknown, event: UncaughtEvent): boolean {
     const { process, launch } = this;
-    if (this.isOver) return true;
+    if (this.hasEnded) return true;
     try {
       if (process.emit(process.listenerCount(event) > 0 ? event : 'uncaughtException', error, event)) return true;
     } catch {
       // A listener that calls `process.exit` also throws. Any other exception leaves the original error unhandled.
-      if (this.isOver) return true;
+      if (this.hasEnded) return true;
     }
     if (launch.onError === undefined) return false;
     launch.onError(error);
@@ -262,7 +262,7 @@ export class RunningProcess {
   }
 
   end(exit: Exit): void {
-    if (this.isOver) return;
+    if (this.hasEnded) return;
     const [code, signal] = exit;
     const child = this.launch.parent === undefined ? null : this.pid;
     if (this.launch.owner === undefined) this.context.host.here()?.({ type: 'exit', child, code, signal });
@@ -272,7 +272,7 @@ export class RunningProcess {
 
   /** Releases the process's timers and handles, as the kernel would. */
   release(): void {
-    this.isOver = true;
+    this.hasEnded = true;
     this.machine.running.delete(this);
     for (const cancel of this.#timers.keys()) cancel();
     this.#timers.clear();
@@ -295,13 +295,13 @@ export class RunningProcess {
     if (pid <= 0) throw new NotSimulated('`process.kill` of a group', 'simulated processes have no groups');
     const target = [...this.machine.running].find((each) => each.pid === Number(pid));
     if (target === undefined) throw Object.assign(nodeError('ESRCH', 'kill ESRCH'), { errno: -3, syscall: 'kill' });
-    if (name !== null && !this.isOver) target.signal(name);
+    if (name !== null && !this.hasEnded) target.signal(name);
     return true;
   }
 
   #enter(): void {
     this.machine.current = this;
-    if (!this.endsWhenIdle || this.isOver) return;
+    if (!this.endsWhenIdle || this.hasEnded) return;
     // The timer fires after the current event's microtasks have run.
     this.#cancelIdleCheck ??= this.machine.options.host.setTimer(0, () => this.#endIfIdle(false));
   }
@@ -309,7 +309,8 @@ export class RunningProcess {
   #endIfIdle(hasEmittedBeforeExit: boolean): void {
     this.#cancelIdleCheck = null;
     const hasActiveTimer = [...this.#timers.values()].some((keepsAlive) => keepsAlive());
-    if (hasActiveTimer || this.#diskOperations > 0 || [...this.context.handles].some((each) => each.keepsAlive())) return;
+    if (hasActiveTimer || this.#diskOperations > 0 || [...this.context.handles].some((each) => each.keepsAlive()))
+      return;
     this.machine.current = this;
     if (hasEmittedBeforeExit || this.process.listenerCount('beforeExit') === 0) return this.exit();
     this.#cancelIdleCheck = this.machine.options.host.setTimer(0, () => this.#endIfIdle(true));
@@ -322,7 +323,7 @@ export class RunningProcess {
     return {
       ...host,
       setTimer: (afterUs, onExpired, keepsAlive = () => true) => {
-        if (this.isOver) return () => {};
+        if (this.hasEnded) return () => {};
         const cancel = host.setTimer(afterUs, () => {
           this.#timers.delete(cancel);
           this.#enter();
@@ -336,24 +337,24 @@ export class RunningProcess {
       },
       submit: (operation) =>
         new Promise((done) => {
-          if (this.isOver) return;
+          if (this.hasEnded) return;
           this.#diskOperations++;
           void host.submit(operation).then((result) => {
             this.#diskOperations--;
-            if (this.isOver) return;
+            if (this.hasEnded) return;
             this.#enter();
             done(result);
           });
         }),
       disk: () => {
-        if (this.isOver) throw new Error('The process has ended.');
+        if (this.hasEnded) throw new Error('The process has ended.');
         return host.disk();
       },
       // Marks a crash point inside a synchronous call (see `Host.step`).
       step: (onCrash) => {
-        if (!this.isOver) host.step(onCrash, () => this.machine.releaseAll());
+        if (!this.hasEnded) host.step(onCrash, () => this.machine.releaseAll());
       },
-      here: () => (this.isOver ? null : host.here()),
+      here: () => (this.hasEnded ? null : host.here()),
     };
   }
 }

@@ -3,10 +3,10 @@
  * races in shared memory cannot occur.
  */
 import { EventEmitter } from 'node:events';
-import { type Handle, createDispatcher } from '../network/context.ts';
+import { createDispatcher, type Handle } from '../network/context.ts';
 import { rejectOptions } from '../network/error.ts';
 import { type Exports, withStubs } from '../not-simulated.ts';
-import { resolveCode, createChildEnv, rejectFlags } from './fork.ts';
+import { createChildEnv, rejectFlags, resolveCode } from './fork.ts';
 import type { RunningProcess } from './machine.ts';
 
 const SHARE_ENV = Symbol.for('nodejs.worker_threads.SHARE_ENV');
@@ -52,7 +52,9 @@ function packMessage(value: unknown, transferred: readonly unknown[] = []): Pack
   // Replace each port with a placeholder object. Cloning the placeholder list along with the value identifies their
   // copies.
   const placeholders = ports.map(() => ({}));
-  const [copy, copiedPlaceholders] = structuredClone([replaceDeep(value, ports, placeholders), placeholders] as const, { transfer });
+  const [copy, copiedPlaceholders] = structuredClone([replaceDeep(value, ports, placeholders), placeholders] as const, {
+    transfer,
+  });
   const ends = ports.map((port) => MessagePort.detach(port));
   return (receiver) => {
     const arrived = ends.map((end) => new MessagePort(receiver, end));
@@ -93,7 +95,7 @@ class MessagePort extends EventEmitter {
     const dispatch = createDispatcher(running.context);
     this.#running = running;
     this.#end = end;
-    end.notify = () => running.later(() => dispatch(() => this.#deliver()));
+    end.notify = () => running.schedule(() => dispatch(() => this.#deliver()));
     running.context.handles.add(this.#handle);
     this.on('newListener', (event) => event === 'message' && end.queue.length > 0 && end.notify());
   }
@@ -137,7 +139,7 @@ class MessagePort extends EventEmitter {
       value,
       Array.isArray(list) ? list : (list as { transfer?: unknown[] } | undefined)?.transfer,
     );
-    if (this.#end !== null && !this.#running.isOver) post(this.#end, packed);
+    if (this.#end !== null && !this.#running.hasEnded) post(this.#end, packed);
   }
 
   close(): void {
@@ -207,7 +209,8 @@ class Worker extends EventEmitter {
     const workerData = packMessage(options.workerData, options.transferList);
     const [outer, inner] = createEnds();
     /** Runs `act` in the owner, after all messages that the thread has sent are delivered. */
-    const notifyOwner = (act: () => void): void => owner.later(() => (outer.queue.some(Boolean) ? notifyOwner(act) : dispatch(act)));
+    const notifyOwner = (act: () => void): void =>
+      owner.schedule(() => (outer.queue.some(Boolean) ? notifyOwner(act) : dispatch(act)));
     const exited = Promise.withResolvers<number>();
     const thread = owner.machine.launch({
       code: resolveCode(owner, file),
@@ -233,8 +236,8 @@ class Worker extends EventEmitter {
     thread.process.chdir(owner.process.cwd());
     const threadExports = { parentPort: new MessagePort(thread, inner), workerData: workerData(thread).data };
     thread.roles.thread = { ...threadExports, isMainThread: false, threadId: thread.number };
-    thread.later(() => thread.run());
-    owner.later(() => dispatch(() => this.emit('online')));
+    thread.schedule(() => thread.run());
+    owner.schedule(() => dispatch(() => this.emit('online')));
   }
 
   postMessage(value: unknown, transferred?: readonly unknown[]): void {
@@ -244,7 +247,7 @@ class Worker extends EventEmitter {
   terminate(): Promise<number | undefined> {
     if (this.threadId === -1) return Promise.resolve(undefined);
     this.ref();
-    this.#thread.later(() => this.#thread.end([1, null]));
+    this.#thread.schedule(() => this.#thread.end([1, null]));
     return this.#exited;
   }
 
@@ -284,7 +287,12 @@ export function createWorkerThreadsModule(running: RunningProcess, { MessageChan
     }
   };
   return withStubs('node:worker_threads', {
-    ...{ MessageChannel, MessagePort, SHARE_ENV, Worker: Object.defineProperty(BoundWorker, 'name', { value: 'Worker' }) },
+    ...{
+      MessageChannel,
+      MessagePort,
+      SHARE_ENV,
+      Worker: Object.defineProperty(BoundWorker, 'name', { value: 'Worker' }),
+    },
     ...{ isMainThread: true, parentPort: null, threadId: 0, workerData: null, resourceLimits: {} },
     markAsUncloneable: () => {},
     markAsUntransferable: () => {},

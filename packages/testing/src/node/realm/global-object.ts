@@ -65,7 +65,11 @@ export class GlobalScope {
  * Creates the `globalThis` of a process. It inherits from the real one, but writes never reach it. Globals that the
  * real process added are hidden, because singletons such as pools hold real connections.
  */
-function createGlobalObject(realm: Realm, globals: Exports, onChange: (key: PropertyKey) => void): Record<string, unknown> {
+function createGlobalObject(
+  realm: Realm,
+  globals: Exports,
+  onChange: (key: PropertyKey) => void,
+): Record<string, unknown> {
   const hiddenNames = new Set(realm.inspect(() => Object.keys(globalThis)).filter((name) => !NODE_GLOBALS.has(name)));
   const isHidden = (key: string | symbol): boolean =>
     typeof key === 'symbol' ? key !== Symbol.toStringTag : hiddenNames.has(key);
@@ -83,8 +87,10 @@ function createGlobalObject(realm: Realm, globals: Exports, onChange: (key: Prop
     defineProperty: (_, key, descriptor) => notifyChange(key, Reflect.defineProperty(processGlobals, key, descriptor)),
     deleteProperty: (_, key) => notifyChange(key, Reflect.deleteProperty(processGlobals, key)),
     // An inherited setter, such as that of `Buffer`, would change the real global.
-    set: (_, key, value, self) => Reflect.set(Object.hasOwn(processGlobals, key) ? processGlobals : {}, key, value, self),
+    set: (_, key, value, self) =>
+      Reflect.set(Object.hasOwn(processGlobals, key) ? processGlobals : {}, key, value, self),
   });
-  for (const name of ['global', 'globalThis']) Object.defineProperty(processGlobals, name, { value: global, writable: true });
+  for (const name of ['global', 'globalThis'])
+    Object.defineProperty(processGlobals, name, { value: global, writable: true });
   return global;
 }

@@ -29,7 +29,9 @@ export function createDiagnosticsChannelModule(realm: Realm): Exports {
     subscribe: (name: Name, subscriber: Subscriber) => channel(name).subscribe(subscriber),
     unsubscribe: (name: Name, subscriber: Subscriber) => channel(name).unsubscribe(subscriber),
     tracingChannel: (nameOrChannels: unknown) =>
-      channels.tracingChannel((typeof nameOrChannels === 'string' ? getTracingChannels(nameOrChannels) : nameOrChannels) as never),
+      channels.tracingChannel(
+        (typeof nameOrChannels === 'string' ? getTracingChannels(nameOrChannels) : nameOrChannels) as never,
+      ),
   };
 }
 

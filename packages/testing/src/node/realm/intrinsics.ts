@@ -2,7 +2,7 @@
 import type { Host } from '../../runtime/host.ts';
 import type { Clock } from '../clock.ts';
 import { type Exports, NotSimulated } from '../not-simulated.ts';
-import { FUNCTION_CONSTRUCTORS, currentRealm, interceptDefinition, type Realm } from './realm.ts';
+import { currentRealm, FUNCTION_CONSTRUCTORS, interceptDefinition, type Realm } from './realm.ts';
 import { isWatched } from './snapshots.ts';
 
 const REFLECT_FUNCTIONS = [

@@ -126,7 +126,9 @@ it.each([
 });
 
 it('keeps a late assignment to a prototype for its process, and removes it after the run', async () => {
-  const views = await observeChange('BigInt.prototype.toJSON = () => 77', "'toJSON' in BigInt.prototype", { isLate: true });
+  const views = await observeChange('BigInt.prototype.toJSON = () => 77', "'toJSON' in BigInt.prototype", {
+    isLate: true,
+  });
   expect(views).toMatchObject({ own: true, next: false, nextRun: false });
   expect(BigInt.prototype).not.toHaveProperty('toJSON');
 });

@@ -144,7 +144,10 @@ export class Realm implements Handle {
     if (next === current) return;
     if (hasLoaded) Realm.#scan();
     hasLoaded = false;
-    const [saved, restored] = [current === null ? realValues : current.#values, next === null ? realValues : next.#values];
+    const [saved, restored] = [
+      current === null ? realValues : current.#values,
+      next === null ? realValues : next.#values,
+    ];
     // Save all slots before writing any, because a class and its proxy can have two slots for one property.
     for (const slot of slots) saved.set(slot, slot.read());
     for (const slot of slots) {

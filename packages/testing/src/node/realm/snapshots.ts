@@ -4,14 +4,14 @@ import { types } from 'node:util';
 interface Snapshot {
   readonly descriptors: ReadonlyMap<PropertyKey, PropertyDescriptor>;
   /** The keys that an assignment can change, and their values. */
-  readonly writable: readonly PropertyKey[];
+  readonly writableKeys: readonly PropertyKey[];
   readonly values: readonly unknown[];
   /**
    * The keys of accessors, which are never invoked. Only `defineProperty` can replace them, and the realm intercepts
    * that.
    */
   readonly accessors: readonly PropertyKey[];
-  readonly count: number;
+  readonly keyCount: number;
 }
 
 /** Called for each property that differs from the snapshot, with its descriptor in the snapshot. */
@@ -47,7 +47,9 @@ export function watchMembers(namespace: object, realNamespace: object = namespac
     const { value } = isClassName
       ? { value: Reflect.get(namespace, key) }
       : (getOwnPropertyDescriptor(namespace, key) ?? {});
-    if (typeof value === 'function' ? isClassName : typeof value === 'object' && value === Reflect.get(realNamespace, key))
+    if (
+      typeof value === 'function' ? isClassName : typeof value === 'object' && value === Reflect.get(realNamespace, key)
+    )
       watch(value);
   }
 }
@@ -62,9 +64,13 @@ export function findDifferences(onDifference: OnDifference): void {
 }
 
 /** A quick check for changes. It is a hot path that dominates a process's startup time. */
-function mayDiffer(object: Record<PropertyKey, unknown>, { writable, values, accessors, count }: Snapshot): boolean {
-  if (countKeys(object) !== count) return true;
-  for (let index = 0; index < writable.length; index++) if (!is(object[writable[index] as PropertyKey], values[index])) return true;
+function mayDiffer(
+  object: Record<PropertyKey, unknown>,
+  { writableKeys, values, accessors, keyCount }: Snapshot,
+): boolean {
+  if (countKeys(object) !== keyCount) return true;
+  for (let index = 0; index < writableKeys.length; index++)
+    if (!is(object[writableKeys[index] as PropertyKey], values[index])) return true;
   for (const key of accessors) if (!hasOwn(object, key)) return true;
   return false;
 }
@@ -78,7 +84,12 @@ function reportDifferences(object: object, onDifference: OnDifference): void {
   const { descriptors } = snapshots.get(object) as Snapshot;
   for (const key of new Set([...descriptors.keys(), ...ownKeys(object)])) {
     const [snapshotDescriptor, currentDescriptor] = [descriptors.get(key), getOwnPropertyDescriptor(object, key)];
-    if (!snapshotDescriptor || !currentDescriptor || (snapshotDescriptor.writable && !is(snapshotDescriptor.value, currentDescriptor.value))) onDifference(object, key, snapshotDescriptor);
+    if (
+      !snapshotDescriptor ||
+      !currentDescriptor ||
+      (snapshotDescriptor.writable && !is(snapshotDescriptor.value, currentDescriptor.value))
+    )
+      onDifference(object, key, snapshotDescriptor);
   }
   takeSnapshot(object);
 }
@@ -86,8 +97,8 @@ function reportDifferences(object: object, onDifference: OnDifference): void {
 export function takeSnapshot(object: object): void {
   const keys = ownKeys(object);
   const descriptors = new Map(keys.map((key) => [key, getOwnPropertyDescriptor(object, key) as PropertyDescriptor]));
-  const writable = keys.filter((key) => descriptors.get(key)?.writable);
-  const values = writable.map((key) => descriptors.get(key)?.value);
+  const writableKeys = keys.filter((key) => descriptors.get(key)?.writable);
+  const values = writableKeys.map((key) => descriptors.get(key)?.value);
   const accessors = keys.filter((key) => 'get' in Object(descriptors.get(key)));
-  snapshots.set(object, { descriptors, writable, values, accessors, count: countKeys(object) });
+  snapshots.set(object, { descriptors, writableKeys, values, accessors, keyCount: countKeys(object) });
 }

@@ -4,7 +4,7 @@ import { createLibsqlAddon } from '../../databases/sqlite/libsql.ts';
 import { createSqlite3Addon } from '../../databases/sqlite/sqlite3.ts';
 import type { Stub } from '../modules/resolver.ts';
 import type { System } from '../system.ts';
-import { createArgon2Crypto, createArgon2Addon, createBcryptAddon } from './password-hashes.ts';
+import { createArgon2Addon, createArgon2Crypto, createBcryptAddon } from './password-hashes.ts';
 
 /** The stub factories, by package name. `file` is the package's file that loads the addon. */
 const ADDONS: Readonly<Record<string, (system: System, file: string) => object>> = {

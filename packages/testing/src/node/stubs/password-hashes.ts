@@ -101,7 +101,10 @@ export function createArgon2Addon(pool: ThreadPool): object {
   const hash = (first: Argon2Input | Buffer, salt: Buffer, options: Argon2Options, done: Callback<Buffer>): unknown => {
     if (!Buffer.isBuffer(first)) return hashAsync(first);
     const { memoryCost: m, timeCost: t, parallelism: p, secret = Buffer.of(), associatedData = Buffer.of() } = options;
-    return settleCallback(hashAsync({ ...options, password: first, salt, secret, data: associatedData, m, t, p }), done);
+    return settleCallback(
+      hashAsync({ ...options, password: first, salt, secret, data: associatedData, m, t, p }),
+      done,
+    );
   };
   return { hash };
 }
@@ -110,7 +113,9 @@ export function createArgon2Addon(pool: ThreadPool): object {
 export function createArgon2Crypto(system: System): object {
   const simulatedCrypto = system.load('crypto') as typeof crypto;
   const randomBytes = (size: number, done: Callback<Buffer>): void =>
-    simulatedCrypto.randomBytes(size, (error, bytes) => done(error, bytes.fill(MARKER, 0, Math.min(size, MARKER.length))));
+    simulatedCrypto.randomBytes(size, (error, bytes) =>
+      done(error, bytes.fill(MARKER, 0, Math.min(size, MARKER.length))),
+    );
   return Object.create(simulatedCrypto, { randomBytes: { value: randomBytes } });
 }
 

@@ -96,7 +96,7 @@ class BodyHarness implements Harness {
     throw new PolderError('InvalidOptions', `${problem}. ${remedy}.`);
   }
 
-  readonly around: Harness['around'] = async (load, loader, host) => {
+  readonly wrapLoad: Harness['wrapLoad'] = async (load, loader, host) => {
     const sleep = (us: number): Promise<void> => new Promise((done) => void host.setTimer(us, done));
     const timeoutMessage = `The test has not ended after ${this.#timeoutUs / 1_000} ms of virtual time. If it is only slow, raise timeoutUs.`;
     const fail = (error: unknown): void => host.fail(error, TEST_BODY_RULE);

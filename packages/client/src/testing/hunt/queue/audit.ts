@@ -16,7 +16,7 @@ const RECORD_MS = 2_000;
 export interface ListedJob {
   readonly state: 'waiting' | 'running' | 'failed';
   /** Attempts counted against the job's limit, excluding the running one. */
-  readonly charged: number;
+  readonly chargedAttempts: number;
 }
 
 /** The jobs of the queue at one instant. */
@@ -49,13 +49,14 @@ export class Auditor {
     const record = (entry: { id: string; key?: string | undefined; value: unknown }, listing: ListedJob): void => {
       const job = this.#model.identify(entry);
       const duplicate = snapshot.get(job);
-      if (duplicate !== undefined) throw new Violation('Q1', `The ${job.name} is ${duplicate.state} and ${listing.state}.`, job);
+      if (duplicate !== undefined)
+        throw new Violation('Q1', `The ${job.name} is ${duplicate.state} and ${listing.state}.`, job);
       if (entry.key !== job.group?.key) throw new Violation('Q11', `The ${job.name} has the key ${entry.key}.`, job);
       snapshot.set(job, listing);
     };
-    for (const entry of waiting) record(entry, { state: 'waiting', charged: entry.attempt });
-    for (const entry of running) record(entry, { state: 'running', charged: entry.attempt - 1 });
-    for (const entry of failed) record(entry, { state: 'failed', charged: entry.attempts ?? 0 });
+    for (const entry of waiting) record(entry, { state: 'waiting', chargedAttempts: entry.attempt });
+    for (const entry of running) record(entry, { state: 'running', chargedAttempts: entry.attempt - 1 });
+    for (const entry of failed) record(entry, { state: 'failed', chargedAttempts: entry.attempts ?? 0 });
     for (const job of this.#model.jobs) this.#reconcile(job, snapshot.get(job));
     await this.#checkGet(snapshot);
     const isPaused = this.#model.isPaused === 'maybe' ? status.isPaused : this.#model.isPaused === 'yes';
@@ -77,12 +78,12 @@ export class Auditor {
         { [state]: states.filter((each) => each === state).length },
       );
     }
-    const { workers, excusedUntilMs } = this.#model;
+    const { workers, graceUntilMs } = this.#model;
     const liveWorkers = workers.filter(({ state }) => state === 'working' || state === 'stopping');
     const isSteady = liveWorkers.every(
       ({ state, startedMs }) => state === 'working' && startedMs < simulation.nowMs - RECORD_MS,
     );
-    if (!isSteady || simulation.nowMs < excusedUntilMs) return;
+    if (!isSteady || simulation.nowMs < graceUntilMs) return;
     this.#expect('A gauge', { workers: read('workers') }, { workers: liveWorkers.length });
   }
 
@@ -155,8 +156,11 @@ export class Auditor {
     if (job.isMissing) throw violation('is listed, although no list showed it earlier');
     if (job.isCommitted || job.isRemoved === 'yes') throw violation(`is over, but listed as ${listing.state}`);
     const isRecorded =
-      lastAttempt?.endedMs != null && isUndisturbed(lastAttempt) && lastAttempt.endedMs < this.#simulation.nowMs - RECORD_MS;
-    if (isRecorded && lastAttempt.outcome === 'done') throw violation(`has succeeded, but is listed as ${listing.state}`);
+      lastAttempt?.endedMs != null &&
+      isUndisturbed(lastAttempt) &&
+      lastAttempt.endedMs < this.#simulation.nowMs - RECORD_MS;
+    if (isRecorded && lastAttempt.outcome === 'done')
+      throw violation(`has succeeded, but is listed as ${listing.state}`);
     job.isStored = 'yes';
     if (listing.state !== 'failed' || job.isDeadLettered) return;
     this.#simulation.log(`${job.name} is listed as failed`, job);
@@ -171,6 +175,10 @@ export class Auditor {
   ): void {
     const mismatchedField = Object.keys(expected).find((name) => reported[name] !== expected[name]);
     if (mismatchedField === undefined) return;
-    throw new Violation('Q11', `${source} says ${mismatchedField}: ${reported[mismatchedField]} instead of ${expected[mismatchedField]}.`, null);
+    throw new Violation(
+      'Q11',
+      `${source} says ${mismatchedField}: ${reported[mismatchedField]} instead of ${expected[mismatchedField]}.`,
+      null,
+    );
   }
 }

@@ -6,7 +6,7 @@
 
 import { parseWorkerName } from '../../../queue/claims.ts';
 import { QueueKeys } from '../../../queue/keys.ts';
-import { formatTime, extractSortKey, parseTimestamp } from '../../../queue/sort-keys.ts';
+import { extractSortKey, formatTime, parseTimestamp } from '../../../queue/sort-keys.ts';
 import { type Condition, comparisonsOf, type Operation, put, type Step } from '../../../store/operations.ts';
 import type { Lease, Queue, RangeResult, Store, WorkOptions } from '../../../store/types.ts';
 import { ALWAYS, type ClientBug } from '../bugs.ts';
@@ -153,7 +153,7 @@ interface Write {
 }
 
 interface Rewrite {
-  readonly keeps?: (condition: Condition) => boolean;
+  readonly shouldKeep?: (condition: Condition) => boolean;
   /** Returns the operations that replace a write, or undefined to keep it. */
   readonly write?: (write: Write) => readonly Operation[] | undefined;
   readonly read?: (result: RangeResult) => RangeResult;
@@ -161,7 +161,11 @@ interface Rewrite {
 
 const decoder = new TextDecoder();
 
-function rewriteTransactions({ keeps = () => true, write = () => undefined, read = (result) => result }: Rewrite): BugInjection {
+function rewriteTransactions({
+  shouldKeep = () => true,
+  write = () => undefined,
+  read = (result) => result,
+}: Rewrite): BugInjection {
   const rewrite = (operations: readonly Operation[]): Operation[] =>
     (operations as readonly Step[]).flatMap((step): readonly Operation[] => {
       if (step.type === 'get') return [step];
@@ -171,7 +175,7 @@ function rewriteTransactions({ keeps = () => true, write = () => undefined, read
         return write({ type: 'put', key: decoder.decode(step.key), value: decoder.decode(step.value) }) ?? [step];
       const nested: Step = {
         ...step,
-        when: step.when.filter(keeps),
+        when: step.when.filter(shouldKeep),
         success: rewrite(step.success),
         failure: rewrite(step.failure),
       };
@@ -180,7 +184,7 @@ function rewriteTransactions({ keeps = () => true, write = () => undefined, read
   return {
     basic: (store) => ({
       txn: async (when, success, failure = [], options = {}) => {
-        const response = await store.txn(when.filter(keeps), rewrite(success), rewrite(failure), options);
+        const response = await store.txn(when.filter(shouldKeep), rewrite(success), rewrite(failure), options);
         return { ...response, read: response.read.map(read) };
       },
     }),
@@ -198,7 +202,7 @@ function rewriteReads(read: NonNullable<Rewrite['read']>): BugInjection {
 function dropConditionsOn(prefix: string): BugInjection {
   const isDropped = (condition: Condition): boolean =>
     comparisonsOf(condition).some((each) => decoder.decode(each.span.from).startsWith(prefix));
-  return rewriteTransactions({ keeps: (condition) => !isDropped(condition) });
+  return rewriteTransactions({ shouldKeep: (condition) => !isDropped(condition) });
 }
 
 function isClaimList(key: string): boolean {

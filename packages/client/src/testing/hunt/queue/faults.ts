@@ -28,7 +28,7 @@ export class FaultInjector {
     this.#requestFaultRate = this.#isEnabled('requests') ? simulation.random.pick([0.03, 0.1, 0.25]) : 0;
     for (const process of simulation.processes) this.#attach(process);
     simulation.onSpawn = (process) => this.#attach(process);
-    simulation.background(this.#injectServerFaults());
+    simulation.runInBackground(this.#injectServerFaults());
   }
 
   /**
@@ -44,7 +44,7 @@ export class FaultInjector {
     do await clock.sleep(POLL_MS);
     while (this.#targets.some(({ host }) => host.isImpaired && !host.isKilled));
     await clock.sleep(RECOVERY_MS + settings.ttlMs);
-    for (const process of this.#targets) if (!process.host.isKilled) process.troubledUntilMs = this.#simulation.nowMs;
+    for (const process of this.#targets) if (!process.host.isKilled) process.faultyUntilMs = this.#simulation.nowMs;
   }
 
   #isEnabled(type: FaultType): boolean {
@@ -56,13 +56,13 @@ export class FaultInjector {
     // Some processes get no faults, so that the checkers can be strict with them. Elections affect every process.
     if (!this.#isEnabled('elections') && random.chance(0.25)) return;
     this.#targets.push(process);
-    process.troubledUntilMs = Number.POSITIVE_INFINITY;
-    process.host.faultOf = () => {
+    process.faultyUntilMs = Number.POSITIVE_INFINITY;
+    process.host.chooseFault = () => {
       if (this.#stopController.signal.aborted) return 'none';
       if (this.#simulation.nowMs < this.#leaderlessUntilMs) return 'refused';
       return random.chance(this.#requestFaultRate) ? random.pick(REQUEST_FAULTS) : 'none';
     };
-    this.#simulation.background(this.#injectProcessFaults(process));
+    this.#simulation.runInBackground(this.#injectProcessFaults(process));
   }
 
   /** Resolves with false if the fault phase has ended meanwhile. */

@@ -71,10 +71,10 @@ export class ModelJob {
   readonly json: string;
   readonly producer: ClientProcess;
   readonly createdMs: number;
-  readonly addCalled: Stamp;
+  readonly addCallStamp: Stamp;
   readonly attempts: Attempt[] = [];
   /** Null until a call has confirmed the add. */
-  addResolved: Stamp | null = null;
+  addResolveStamp: Stamp | null = null;
   /** Shared by the jobs of one `addAll` or transaction, whose relative order is guaranteed. */
   batch: object | null = null;
   id: string | undefined;
@@ -122,7 +122,7 @@ export class ModelJob {
     this.json = JSON.stringify(this.value);
     this.producer = producer;
     this.createdMs = producer.clock.monotonicMs();
-    this.addCalled = addCalled;
+    this.addCallStamp = addCalled;
     this.id = plan.id;
     this.minDueMs = plan.afterMs === 0 ? 0 : addCalled.wallMs + plan.afterMs;
     this.maxDueMs = this.minDueMs;
@@ -145,11 +145,11 @@ export class ModelJob {
 
   /** Whether Q5 requires this job to be admitted before `other`, which is in the same group. */
   precedes(other: ModelJob): boolean {
-    const { addResolved } = this;
-    if (addResolved === null || this.plan.afterMs > 0 || this.isMoved || other.isMoved) return false;
+    const { addResolveStamp } = this;
+    if (addResolveStamp === null || this.plan.afterMs > 0 || this.isMoved || other.isMoved) return false;
     if (this.batch !== null && this.batch === other.batch) return this.serial < other.serial;
-    if (addResolved.sequence > other.addCalled.sequence) return false;
-    return this.producer === other.producer || addResolved.wallMs < other.addCalled.wallMs + other.plan.afterMs;
+    if (addResolveStamp.sequence > other.addCallStamp.sequence) return false;
+    return this.producer === other.producer || addResolveStamp.wallMs < other.addCallStamp.wallMs + other.plan.afterMs;
   }
 }
 
@@ -160,7 +160,7 @@ export class Model {
   readonly replacingIds = new Set<string | undefined>();
   isPaused: Knowledge = 'no';
   /** Q8 and Q9 are not checked before this time, because of faults, a killed worker or a pause. */
-  excusedUntilMs = 0;
+  graceUntilMs = 0;
   readonly #simulation: Simulation;
   readonly #jobsByGroup = new Map<Group | null, ModelJob[]>();
   #sequence = 0;
@@ -178,11 +178,11 @@ export class Model {
     const job = new ModelJob(this.jobs.length, plan, producer, this.stamp(producer));
     job.isHeldBack = this.isPaused === 'yes';
     this.jobs.push(job);
-    this.#jobsByGroup.set(plan.group, [...this.jobsOf(plan.group), job]);
+    this.#jobsByGroup.set(plan.group, [...this.jobsInGroup(plan.group), job]);
     return job;
   }
 
-  jobsOf(group: Group | null): readonly ModelJob[] {
+  jobsInGroup(group: Group | null): readonly ModelJob[] {
     return this.#jobsByGroup.get(group) ?? [];
   }
 
@@ -191,17 +191,21 @@ export class Model {
     const job = this.jobs[typeof value === 'number' ? value : ((value as { serial: number } | null)?.serial ?? -1)];
     if (job === undefined || JSON.stringify(value) !== job.json || id !== (job.id ?? id)) {
       const description = JSON.stringify({ id, value }).slice(0, 200);
-      throw new Violation('Q1', `The queue presents a job that nobody added in this form: ${description}.`, job ?? null);
+      throw new Violation(
+        'Q1',
+        `The queue presents a job that nobody added in this form: ${description}.`,
+        job ?? null,
+      );
     }
     job.id = id;
     return job;
   }
 
   /** Returns one entry for each incarnation of a worker that faults may have ended. */
-  lostIncarnations(): ModelWorker[] {
+  findLostIncarnations(): ModelWorker[] {
     const { server } = this.#simulation;
     return this.workers
-      .filter(({ process, startedMs }) => !process.isUntroubledSince(startedMs))
+      .filter(({ process, startedMs }) => !process.isFaultFreeSince(startedMs))
       .flatMap((worker) =>
         worker.process.leases
           .filter(({ id }) => server.query({ type: 'leaseGet', id }).type === 'error')
@@ -209,12 +213,12 @@ export class Model {
       );
   }
 
-  excuseFor(ms: number): void {
-    this.excusedUntilMs = Math.max(this.excusedUntilMs, this.#simulation.nowMs + ms);
+  extendGracePeriod(ms: number): void {
+    this.graceUntilMs = Math.max(this.graceUntilMs, this.#simulation.nowMs + ms);
   }
 }
 
 /** Whether the worker has been fault-free since the attempt started, so it must have recorded the attempt's end. */
 export function isUndisturbed({ worker, startedMs }: Attempt): boolean {
-  return worker.process.isUntroubledSince(startedMs);
+  return worker.process.isFaultFreeSince(startedMs);
 }

@@ -163,7 +163,7 @@ export class Operator {
     job.maxDueMs = Math.max(maxDueMs, result === false ? 0 : dueNowMs());
     if (result === false) Object.assign(job, { isMoved, minDueMs });
     // An earlier call with an unknown outcome may still move the job.
-    if (result === true && process.isUntroubledSince(job.createdMs) && !isMoved) job.minDueMs = earliestMs;
+    if (result === true && process.isFaultFreeSince(job.createdMs) && !isMoved) job.minDueMs = earliestMs;
   }
 
   async #retry(target: Target): Promise<void> {
@@ -200,7 +200,7 @@ export class Operator {
       return await call();
     } catch (error) {
       const { outcome, message } = error as Partial<ClientError>;
-      if (outcome === undefined || process.isUntroubledSince(calledMs)) {
+      if (outcome === undefined || process.isFaultFreeSince(calledMs)) {
         this.#simulation.violate('Q10', `${name} fails without a fault: ${message}`);
       }
       return null;

@@ -66,7 +66,9 @@ export class Producer {
   async addAll(count: number): Promise<void> {
     const jobs = this.#createBatch(count, 'addAll');
     await this.#call(jobs, false, async () => {
-      const addedCount = await this.#process.queue.addAll(jobs.map((job) => ({ value: job.value, ...toAddOptions(job) })));
+      const addedCount = await this.#process.queue.addAll(
+        jobs.map((job) => ({ value: job.value, ...toAddOptions(job) })),
+      );
       if (addedCount !== count) this.#simulation.violate('Q1', `addAll reports ${addedCount} of ${count} jobs as new.`);
     });
   }
@@ -80,7 +82,7 @@ export class Producer {
       await queue.add(job.value, { ...toAddOptions(job), transaction });
     });
     job.isStored = 'yes';
-    job.addResolved = this.#model.stamp(this.#process);
+    job.addResolveStamp = this.#model.stamp(this.#process);
     if (job.attempts.length === 0) job.isPending = true;
   }
 
@@ -101,7 +103,7 @@ export class Producer {
 
   /** Adds a job under the id of an earlier one, which must have no effect. */
   async #addDuplicate(): Promise<void> {
-    const jobsWithId = this.#model.jobs.filter((job) => job.plan.id !== undefined && job.addResolved !== null);
+    const jobsWithId = this.#model.jobs.filter((job) => job.plan.id !== undefined && job.addResolveStamp !== null);
     if (jobsWithId.length === 0) return;
     const original = this.#simulation.random.pick(jobsWithId);
     if (original.mayBeDiscarded) return;
@@ -118,7 +120,7 @@ export class Producer {
     const simulation = this.#simulation;
     const { jobs, replacingIds } = this.#model;
     const isReplaceable = (job: ModelJob): boolean =>
-      job.addResolved !== null && job.id !== undefined && job.idUser !== 'operator' && !replacingIds.has(job.id);
+      job.addResolveStamp !== null && job.id !== undefined && job.idUser !== 'operator' && !replacingIds.has(job.id);
     const candidates = jobs.filter(isReplaceable).slice(-4);
     if (candidates.length === 0) return;
     const { id, plan } = simulation.random.pick(candidates);
@@ -161,14 +163,14 @@ export class Producer {
       const resolvedStamp = this.#model.stamp(process);
       for (const job of jobs) {
         job.isStored = 'yes';
-        job.addResolved = resolvedStamp;
+        job.addResolveStamp = resolvedStamp;
         simulation.log(`the add of ${job.name} resolves`, job);
       }
       return true;
     } catch (error) {
       const { code, outcome, message } = error as Partial<ClientError>;
       const isTooLarge = code === 'TooLarge' && jobs.some(({ json }) => json.length > MAX_REQUEST_BYTES / 2);
-      if (outcome === undefined || (process.isUntroubledSince(calledMs) && !isTooLarge)) {
+      if (outcome === undefined || (process.isFaultFreeSince(calledMs) && !isTooLarge)) {
         simulation.violate('Q10', `An add fails without a fault: ${message}`, jobs[0]);
       }
       for (const job of jobs) {

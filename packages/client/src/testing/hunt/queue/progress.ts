@@ -67,7 +67,7 @@ export class ProgressChecker {
   async run(): Promise<never> {
     const simulation = this.#simulation;
     for (;;) {
-      if (simulation.nowMs < this.#model.excusedUntilMs || this.#model.isPaused !== 'no') {
+      if (simulation.nowMs < this.#model.graceUntilMs || this.#model.isPaused !== 'no') {
         for (const map of [this.#waits, this.#dueSince, this.#freeSince]) map.clear();
       } else {
         await this.#check();
@@ -122,7 +122,7 @@ export class ProgressChecker {
     const workers = this.#model.workers.filter(({ state }) => state === 'working' || state === 'stopping').length;
     return this.#simulation.settings.groups.flatMap((group) => {
       const starts = Math.floor(fraction * (3 * Math.max(...group.limits) + 2 * workers + 4)) + 1;
-      const times = this.#model.jobsOf(group).flatMap(({ attempts }) => attempts[0]?.startedMs ?? []);
+      const times = this.#model.jobsInGroup(group).flatMap(({ attempts }) => attempts[0]?.startedMs ?? []);
       const sinceMs = times.sort((a, b) => a - b).at(-starts);
       return sinceMs === undefined ? [] : [{ group, starts, sinceMs }];
     });
@@ -132,7 +132,7 @@ export class ProgressChecker {
     const [{ group: ownGroup, plan }] = jobs as readonly [ModelJob];
     if (ownGroup?.priority === null || busyGroups.length === 0) return undefined;
     const ownStarts =
-      ownGroup === null ? [] : this.#model.jobsOf(ownGroup).map(({ attempts }) => attempts.at(-1)?.startedMs ?? 0);
+      ownGroup === null ? [] : this.#model.jobsInGroup(ownGroup).map(({ attempts }) => attempts.at(-1)?.startedMs ?? 0);
     // A job added by a clock that is ahead sorts after the jobs that others add within the skew.
     const fromMs = Math.max(sinceMs, claimedMs, ...ownStarts) + 2 * this.#simulation.settings.maxSkewMs;
     return busyGroups.find(
@@ -146,12 +146,19 @@ export class ProgressChecker {
    */
   #findQuarantined(snapshot: Snapshot): ReadonlySet<ModelJob> {
     const { settings, nowMs } = this.#simulation;
-    const lostMs = Math.max(...this.#model.workers.map(({ process, killedMs }) => killedMs ?? process.troubledUntilMs));
+    const lostMs = Math.max(...this.#model.workers.map(({ process, killedMs }) => killedMs ?? process.faultyUntilMs));
     const possiblyCrashed = [...snapshot].filter(([job, { state }]) => state !== 'failed' && job.createdMs <= lostMs);
-    const onLastAttempt = possiblyCrashed.filter(([, { charged }]) => charged >= settings.attempts - 1);
-    const hasRunLong = ({ endedMs, startedMs }: Attempt): boolean => endedMs === null && startedMs < nowMs - ISOLATION_MS;
-    this.#isolations.push({ atMs: nowMs, jobs: onLastAttempt.filter(([job]) => !job.attempts.some(hasRunLong)).length });
-    const exemptJobs = onLastAttempt.length === 0 ? [] : [...onLastAttempt, ...possiblyCrashed.filter(([, { charged }]) => charged > 0)];
+    const onLastAttempt = possiblyCrashed.filter(([, { chargedAttempts }]) => chargedAttempts >= settings.attempts - 1);
+    const hasRunLong = ({ endedMs, startedMs }: Attempt): boolean =>
+      endedMs === null && startedMs < nowMs - ISOLATION_MS;
+    this.#isolations.push({
+      atMs: nowMs,
+      jobs: onLastAttempt.filter(([job]) => !job.attempts.some(hasRunLong)).length,
+    });
+    const exemptJobs =
+      onLastAttempt.length === 0
+        ? []
+        : [...onLastAttempt, ...possiblyCrashed.filter(([, { chargedAttempts }]) => chargedAttempts > 0)];
     return new Set(exemptJobs.map(([job]) => job));
   }
 
@@ -189,7 +196,7 @@ export class ProgressChecker {
     const isAdmitted = (job: ModelJob): boolean => job.group === null || (job.attempts.length > 0 && !job.isMoved);
     for (const job of dueJobs) if (isAdmitted(job)) recordWait(job, [job]);
     for (const group of this.#simulation.settings.groups) {
-      const queued = this.#model.jobsOf(group).filter((job) => this.#dueSince.has(job) && !isAdmitted(job));
+      const queued = this.#model.jobsInGroup(group).filter((job) => this.#dueSince.has(job) && !isAdmitted(job));
       if (queued.length > 0 && this.#hasRoom(group)) recordWait(group, queued);
     }
     this.#waits = waits;
@@ -200,6 +207,6 @@ export class ProgressChecker {
       if (this.#countOccupied(job.attempts) > 0) return true;
       return job.isPending && (job.isMoved ? !this.#dueSince.has(job) : job.attempts.length > 0);
     };
-    return this.#model.jobsOf(group).filter(mayHoldSlot).length < Math.min(...group.limits);
+    return this.#model.jobsInGroup(group).filter(mayHoldSlot).length < Math.min(...group.limits);
   }
 }

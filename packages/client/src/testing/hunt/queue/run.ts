@@ -73,7 +73,7 @@ class Run {
     if (settings.faults.length > 0) await this.#runFaultPhase(isBacklogLate ? settings.backlog : 0);
     simulation.log('the quiet phase begins');
     const progress = new ProgressChecker(simulation, this.#model, this.#auditor);
-    if (settings.rateLimit === undefined) simulation.background(progress.run());
+    if (settings.rateLimit === undefined) simulation.runInBackground(progress.run());
     await this.#runActors(settings.quietPhaseMs);
     await this.#auditor.checkGauges();
     await this.#drain();
@@ -89,7 +89,7 @@ class Run {
       this.#producers[0]?.addAll(backlog),
       this.#runActors(this.#simulation.settings.faultPhaseMs),
     ]);
-    this.#simulation.background(actors);
+    this.#simulation.runInBackground(actors);
     await this.#simulation.clock.sleep(this.#simulation.settings.faultPhaseMs);
     await faults.end(actors);
     await this.#operator.settlePause();
@@ -120,7 +120,7 @@ class Run {
       for (const worker of random.chance(0.2) ? working.slice(0, 5) : [random.pick(working)]) {
         if (worker.state !== 'working') continue;
         if (method === 'kills') this.#pool.kill(worker);
-        else simulation.background(this.#pool.stop(worker, method === 'stops' ? 'signal' : 'close'));
+        else simulation.runInBackground(this.#pool.stop(worker, method === 'stops' ? 'signal' : 'close'));
         await clock.sleep(random.pick([1, 100, 500]));
         this.#pool.start(worker.concurrency);
       }
@@ -143,7 +143,7 @@ class Run {
         );
       }
       const isBusy = attempts.some(({ endedMs }) => endedMs === null || endedMs > simulation.nowMs - POLL_MS);
-      if (isBusy || simulation.nowMs < model.excusedUntilMs + POLL_MS) continue;
+      if (isBusy || simulation.nowMs < model.graceUntilMs + POLL_MS) continue;
       const pendingJobs = [...(await this.#auditor.snapshot()).keys()].filter(({ isPending }) => isPending);
       const [first] = pendingJobs;
       if (first === undefined) return clock.sleep(CLEANUP_MS);

@@ -56,7 +56,7 @@ export class SafetyChecker {
   checkDeadLetter(job: ModelJob): void {
     if (job.attempts.some(({ isFinal }) => isFinal)) return;
     this.#checkCharges(job, this.#simulation.settings.attempts);
-    if (job.attempts.length === 0 && this.#model.lostIncarnations().length < 2) {
+    if (job.attempts.length === 0 && this.#model.findLostIncarnations().length < 2) {
       this.#violate('Q3', job, 'has failed without having run, although at most one worker was lost');
     }
   }
@@ -67,7 +67,7 @@ export class SafetyChecker {
    */
   checkOrder(): void {
     for (const group of this.#simulation.settings.groups) {
-      const spans = this.#model.jobsOf(group).flatMap((job) => {
+      const spans = this.#model.jobsInGroup(group).flatMap((job) => {
         const starts = job.attempts.filter(({ isZombie }) => !isZombie).map(({ sequence }) => sequence);
         return starts.length === 0 ? [] : [{ job, first: starts[0] as number, last: starts.at(-1) as number }];
       });
@@ -102,7 +102,7 @@ export class SafetyChecker {
     if (excess <= (this.#overcharges.get(job) ?? 0)) return;
     this.#overcharges.set(job, excess);
     const total = [...this.#overcharges.values()].reduce((explanation, count) => explanation + count, 0);
-    const lostWorkers = this.#model.lostIncarnations();
+    const lostWorkers = this.#model.findLostIncarnations();
     const allowedOvercharges = lostWorkers.reduce((explanation, { concurrency }) => explanation + concurrency, 0);
     if (total <= allowedOvercharges && excess <= lostWorkers.length) return;
     const explanation = `That makes ${total} wrong charges, and ${lostWorkers.length} lost workers explain ${allowedOvercharges}`;
@@ -122,7 +122,7 @@ export class SafetyChecker {
     if (group === null) return;
     const limit = Math.max(...group.limits);
     const executingAttempts = this.#model
-      .jobsOf(group)
+      .jobsInGroup(group)
       .filter((other) => !other.isCommitted && other.isRemoved === 'no')
       .flatMap(({ attempts }) => attempts.filter(({ endedMs }) => endedMs === null));
     if (executingAttempts.length < limit) return;

@@ -23,7 +23,11 @@ test.each(SEEDS)('the queue keeps its invariants under general faults: seed %i',
 });
 
 test('runs are deterministic: the same seed gives the same hash, and another seed a different one', async () => {
-  const [firstRun, sameSeedRun, otherSeedRun] = [await play(scenario, 7), await play(scenario, 7), await play(scenario, 8)];
+  const [firstRun, sameSeedRun, otherSeedRun] = [
+    await play(scenario, 7),
+    await play(scenario, 7),
+    await play(scenario, 8),
+  ];
   expect(sameSeedRun.hash).toBe(firstRun.hash);
   expect(otherSeedRun.hash).not.toBe(firstRun.hash);
 });
@@ -38,7 +42,9 @@ describe('the search catches each injected bug', { timeout: TIMEOUT_MS }, () => 
     const bugs = QUEUE_BUGS.filter((bug) => bug.invariant === invariant);
     if (bugs.length === 0) throw new Error(`No injected bug violates ${invariant}. Add one to bugs.ts.`);
     test.each(bugs)('$id', async ({ id, injection }) => {
-      const firstSeed = Number(new RegExp(`^\\| \`${id}\` \\|.*\\| (\\d+) \\| ${invariant} \\|$`, 'm').exec(zooReadme)?.[1]);
+      const firstSeed = Number(
+        new RegExp(`^\\| \`${id}\` \\|.*\\| (\\d+) \\| ${invariant} \\|$`, 'm').exec(zooReadme)?.[1],
+      );
       expect(firstSeed, "its seed in the zoo's README").toBeGreaterThan(0);
       const buggyScenario = queueScenario(injection);
       let seed = firstSeed;

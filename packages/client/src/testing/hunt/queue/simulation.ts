@@ -47,7 +47,7 @@ export class ClientProcess {
   /** The last lease that was revoked without the process's knowledge. */
   revokedLease: Lease | null = null;
   /** Faults may affect the process until this time, so the checkers relax their expectations. */
-  troubledUntilMs = -1;
+  faultyUntilMs = -1;
 
   constructor(
     name: string,
@@ -70,8 +70,8 @@ export class ClientProcess {
     this.queue = this.store.queue(QUEUE_NAME, { rateLimit: options.rateLimit });
   }
 
-  isUntroubledSince(ms: number): boolean {
-    return this.troubledUntilMs < ms;
+  isFaultFreeSince(ms: number): boolean {
+    return this.faultyUntilMs < ms;
   }
 }
 
@@ -133,7 +133,7 @@ export class Simulation {
   }
 
   /** Runs a task in the background. If it rejects, the run fails. */
-  background(task: Promise<unknown>): void {
+  runInBackground(task: Promise<unknown>): void {
     task.catch((error: unknown) => this.fail(error));
   }
 

@@ -53,7 +53,7 @@ export class WorkerPool {
     this.#simulation = simulation;
     this.#model = model;
     this.#safety = safety;
-    simulation.background(this.#observeCommits());
+    simulation.runInBackground(this.#observeCommits());
   }
 
   get working(): ModelWorker[] {
@@ -90,7 +90,7 @@ export class WorkerPool {
   /** Resolves when all workers have stopped. Must be called only while no faults are active. */
   async stopAll(): Promise<void> {
     const simulation = this.#simulation;
-    for (const worker of this.working) simulation.background(this.stop(worker, 'signal'));
+    for (const worker of this.working) simulation.runInBackground(this.stop(worker, 'signal'));
     const deadlineMs = simulation.nowMs + MAX_SLOW_JOB_MS + STOP_MS;
     for (;;) {
       await simulation.clock.sleep(200);
@@ -106,9 +106,9 @@ export class WorkerPool {
     worker.state = 'killed';
     worker.killedMs = this.#simulation.nowMs;
     process.host.kill();
-    process.troubledUntilMs = Number.POSITIVE_INFINITY;
+    process.faultyUntilMs = Number.POSITIVE_INFINITY;
     for (const attempt of worker.attempts) this.#end(attempt, 'killed');
-    this.#model.excuseFor(this.#simulation.settings.ttlMs + EXPIRY_MARGIN_MS);
+    this.#model.extendGracePeriod(this.#simulation.settings.ttlMs + EXPIRY_MARGIN_MS);
   }
 
   async #work(worker: ModelWorker, signal: AbortSignal): Promise<void> {
@@ -203,7 +203,7 @@ export class WorkerPool {
     const { job, handle } = attempt;
     const { clock, store } = attempt.worker.process;
     const ms = random.between(0, simulation.uses('slowJobs', 0.12) ? MAX_SLOW_JOB_MS : simulation.settings.maxJobMs);
-    if (simulation.uses('progress', 0.2)) simulation.background(handle.report({ ms }));
+    if (simulation.uses('progress', 0.2)) simulation.runInBackground(handle.report({ ms }));
     if (simulation.uses('signals', 0.7)) {
       attempt.hasUsedSignal = true;
       if (ms > 0) await clock.sleep(ms, handle.signal);

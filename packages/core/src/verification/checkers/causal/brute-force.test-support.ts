@@ -71,7 +71,9 @@ function satisfies(operations: readonly RecordedOperation[], order: Order, model
   };
   if (model === 'CCv') {
     return someExtension(order, indexes, (totalOrder) =>
-      indexes.every((index) => explains([...totalOrder.filter((other) => isBefore(order, other, index)), index], (other) => other === index)),
+      indexes.every((index) =>
+        explains([...totalOrder.filter((other) => isBefore(order, other, index)), index], (other) => other === index),
+      ),
     );
   }
   const isInSessionPrefix = (index: number, other: number): boolean =>
@@ -84,7 +86,11 @@ function satisfies(operations: readonly RecordedOperation[], order: Order, model
 }
 
 /** Whether some linear extension of `order` over the items satisfies `passes`. */
-function someExtension(order: Order, items: readonly number[], passes: (totalOrder: readonly number[]) => boolean): boolean {
+function someExtension(
+  order: Order,
+  items: readonly number[],
+  passes: (totalOrder: readonly number[]) => boolean,
+): boolean {
   const extend = (totalOrder: readonly number[], rest: readonly number[]): boolean => {
     if (rest.length === 0) return passes(totalOrder);
     return rest.some((next) => {

@@ -1,7 +1,13 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { draw, scaled } from '../../../base/random.ts';
-import { type OperationTuple, sequentialHistory, runCount, TIMEOUT_MS, propertyOptions } from '../recorded.test-support.ts';
+import {
+  type OperationTuple,
+  propertyOptions,
+  runCount,
+  sequentialHistory,
+  TIMEOUT_MS,
+} from '../recorded.test-support.ts';
 import type { RecordedOperation } from '../recorded.ts';
 import { isCausal } from './brute-force.test-support.ts';
 import { type CausalModel, checkCausal } from './index.ts';
@@ -37,7 +43,9 @@ describe('Bouajjani et al., figure 2', () => {
   });
 
   test('(d) all three, though not sequentially consistent', () => {
-    expect(satisfiedModels(parseSessions('w x 1, r y 0, w y 1, r x 1', 'w x 2, r y 0, w y 2, r x 2'))).toBe('CC CCv CM');
+    expect(satisfiedModels(parseSessions('w x 1, r y 0, w y 1, r x 1', 'w x 2, r y 0, w y 2, r x 2'))).toBe(
+      'CC CCv CM',
+    );
   });
 
   test('(e) none', () => {
@@ -163,7 +171,8 @@ function runReplicas(seed: number, lastWins: boolean, operations: number): Recor
     replica.seen[write.from] = write.number;
     replica.clock = Math.max(replica.clock, write.stamp);
     const old = replica.state.get(write.key);
-    const isOlder = old === undefined || old.stamp < write.stamp || (old.stamp === write.stamp && old.from < write.from);
+    const isOlder =
+      old === undefined || old.stamp < write.stamp || (old.stamp === write.stamp && old.from < write.from);
     if (!lastWins || isOlder) replica.state.set(write.key, write);
   };
   for (let at = 1; at <= operations; at++) {
@@ -249,12 +258,13 @@ describe('edge cases and inconclusive histories', () => {
   });
 
   test('a cas is a read and then a write; an indeterminate cas whose write was observed has also read', () => {
-    expect(checkCausal(sequentialHistory([0, 'cas', [null, 1]], [1, 'cas', [1, 2], 'x', 'info'], [2, 'read', 2])).result).toBe(
-      'valid',
-    );
     expect(
-      checkCausal(sequentialHistory([0, 'cas', [null, 1]], [1, 'cas', [1, 2], 'x', 'info'], [2, 'read', 2], [2, 'read', 1]))
-        .result,
+      checkCausal(sequentialHistory([0, 'cas', [null, 1]], [1, 'cas', [1, 2], 'x', 'info'], [2, 'read', 2])).result,
+    ).toBe('valid');
+    expect(
+      checkCausal(
+        sequentialHistory([0, 'cas', [null, 1]], [1, 'cas', [1, 2], 'x', 'info'], [2, 'read', 2], [2, 'read', 1]),
+      ).result,
     ).toBe('invalid');
     expect(checkCausal(sequentialHistory([1, 'cas', [7, 2], 'x', 'info'], [2, 'read', 2])).violations[0]?.pattern).toBe(
       'ThinAirRead',

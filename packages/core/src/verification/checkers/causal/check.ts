@@ -29,14 +29,14 @@ export function checkCausal(operations: readonly RecordedOperation[], options: C
   checkArgument(OPTIONS, options, 'options', USAGE);
   const { model = 'CC', maxCells = DEFAULT_MAX_CELLS } = options;
   const history = new CausalHistory(inInvocationOrder(operations));
-  const reason = history.unusable ?? whyInconclusive(operations);
+  const reason = history.ambiguityReason ?? whyInconclusive(operations);
   if (reason !== null) return buildVerdict<CausalViolation>([], reason);
   const violations: CausalViolation[] = [...findThinAirReads(history, operations)];
   const sizeDescription = `vector clocks of ${history.accesses.length} operations in ${history.chains.length} sessions`;
   const limitReason = `${sizeDescription} need more than ${maxCells} cells: raise maxCells, or check a shorter history`;
   if (history.accesses.length * history.chains.length > maxCells) return buildVerdict(violations, limitReason);
   const graph = history.causalGraph().build();
-  const clocks = Clocks.of(graph, CAUSAL_EDGES, history);
+  const clocks = Clocks.compute(graph, CAUSAL_EDGES, history);
   violations.push(...findCausalPatterns(history, graph, clocks));
   if (clocks === null) return buildVerdict(violations, null);
   if (model === 'CCv') violations.push(...findCyclicConflict(history, clocks));

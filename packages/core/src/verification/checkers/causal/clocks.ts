@@ -20,7 +20,7 @@ export class Clocks {
    * Computes the clocks for the graph's edges in `mask`, plus the adjacency lists in `extraEdges`. Returns null if they
    * form a cycle.
    */
-  static of(
+  static compute(
     graph: Digraph,
     mask: number,
     { accesses, chains }: CausalHistory,
@@ -29,7 +29,7 @@ export class Clocks {
     const width = chains.length;
     const cells = new Int32Array(accesses.length * width);
     const inDegrees = new Int32Array(accesses.length);
-    for (let edge = 0; edge < graph.edges; edge++) {
+    for (let edge = 0; edge < graph.edgeCount; edge++) {
       if ((graph.label(edge) & mask) !== 0) inDegrees[graph.target(edge)] = (inDegrees[graph.target(edge)] ?? 0) + 1;
     }
     for (const targets of extraEdges.values()) for (const end of targets) inDegrees[end] = (inDegrees[end] ?? 0) + 1;
@@ -68,7 +68,7 @@ export class Clocks {
   }
 
   /** Returns the last of the writes that comes before the access, or null. All writes must belong to one chain. */
-  latest(access: Access, writes: readonly Access[]): Access | null {
+  findLatestWrite(access: Access, writes: readonly Access[]): Access | null {
     const first = writes[0];
     if (first === undefined) return null;
     const limit = this.count(access, first.chain);

@@ -2,7 +2,13 @@ import { defined } from '../../../base/assert.ts';
 import { addTo } from '../add-to.ts';
 import { DigraphBuilder } from '../graph/digraph.ts';
 import { canonical } from '../history.ts';
-import { checkRegisterOperation, toMapKey, type RecordedOperation, whyAmbiguous, getWrittenValue } from '../recorded.ts';
+import {
+  checkRegisterOperation,
+  getWrittenValue,
+  type RecordedOperation,
+  toMapKey,
+  whyAmbiguous,
+} from '../recorded.ts';
 import { ORDER } from './model.ts';
 
 /** A read or a write. A successful cas is a read followed directly by a write. */
@@ -38,7 +44,7 @@ export class CausalHistory {
   /** Edges from a process's last access to the chain of its indeterminate write. */
   readonly #branches: (readonly [number, number])[] = [];
   /** The reason why the history is too ambiguous to check, or null. */
-  readonly unusable: string | null;
+  readonly ambiguityReason: string | null;
 
   constructor(operations: readonly RecordedOperation[]) {
     for (const operation of operations) checkRegisterOperation(operation);
@@ -50,10 +56,11 @@ export class CausalHistory {
       const processChain = chainByProcess.get(process);
       const chain = outcome === 'info' || processChain === undefined ? this.chains.push([]) - 1 : processChain;
       if (outcome === 'ok') chainByProcess.set(process, chain);
-      else if (processChain !== undefined) this.#branches.push([defined(this.chains[processChain]?.at(-1), 'no chain is empty'), chain]);
+      else if (processChain !== undefined)
+        this.#branches.push([defined(this.chains[processChain]?.at(-1), 'no chain is empty'), chain]);
       this.#add(operation, chain);
     }
-    this.unusable = whyAmbiguous(operations);
+    this.ambiguityReason = whyAmbiguous(operations);
     for (const access of this.accesses) {
       if (access.type === 'read') this.#sources.set(access.id, this.#findSource(access));
     }
@@ -74,7 +81,7 @@ export class CausalHistory {
     return this.#sources.get(read.id);
   }
 
-  writesOf(key: string): ReadonlyMap<number, readonly Access[]> {
+  getWritesByChain(key: string): ReadonlyMap<number, readonly Access[]> {
     return this.#writes.get(key) ?? new Map<number, Access[]>();
   }
 
@@ -82,7 +89,8 @@ export class CausalHistory {
   causalGraph(): DigraphBuilder {
     const builder = new DigraphBuilder(this.accesses.length);
     for (const chain of this.chains) {
-      for (const [index, id] of chain.entries()) if (index > 0) builder.addEdge(chain[index - 1] ?? id, id, ORDER.program);
+      for (const [index, id] of chain.entries())
+        if (index > 0) builder.addEdge(chain[index - 1] ?? id, id, ORDER.program);
     }
     for (const [from, chain] of this.#branches) builder.addEdge(from, this.chains[chain]?.[0] ?? from, ORDER.program);
     for (const [read, source] of this.#sources) if (source) builder.addEdge(source.id, read, ORDER.readsFrom);
@@ -93,7 +101,15 @@ export class CausalHistory {
     const { f, key, value } = operation;
     const add = (type: Access['type'], accessedValue: unknown): void => {
       const ids = defined(this.chains[chain], 'the chain was made');
-      const access = { id: this.accesses.length, operation, type, key, value: accessedValue, chain, position: ids.length };
+      const access = {
+        id: this.accesses.length,
+        operation,
+        type,
+        key,
+        value: accessedValue,
+        chain,
+        position: ids.length,
+      };
       ids.push(access.id);
       this.accesses.push(access);
       if (type === 'write') this.#addWrite(access);

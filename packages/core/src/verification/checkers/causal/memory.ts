@@ -3,7 +3,7 @@ import type { Digraph } from '../graph/digraph.ts';
 import { Clocks } from './clocks.ts';
 import type { Access, CausalHistory } from './history.ts';
 import { CAUSAL_EDGES, type CausalViolation, ORDER } from './model.ts';
-import { describeInitialRead, findCycleViolation, createViolation } from './patterns.ts';
+import { createViolation, describeInitialRead, findCycleViolation } from './patterns.ts';
 
 export type MemoryResult =
   | { readonly type: 'done'; readonly violations: readonly CausalViolation[] }
@@ -37,7 +37,7 @@ export function checkMemory(history: CausalHistory, maxCells: number): MemoryRes
     for (let hasGrown = true; hasGrown; ) {
       cellCount += history.accesses.length * history.chains.length;
       if (cellCount > maxCells) return violations.length > 0 ? { type: 'done', violations } : { type: 'gave-up' };
-      const clocks = Clocks.of(causalGraph, CAUSAL_EDGES, history, successors);
+      const clocks = Clocks.compute(causalGraph, CAUSAL_EDGES, history, successors);
       if (clocks === null) {
         const graph = buildGraphWith(history, edges.values());
         violations.push(findCycleViolation('CyclicHB', history, graph, ORDER.happenedBefore, ALL_EDGES));
@@ -68,8 +68,8 @@ function findInitialRead(
 ): CausalViolation | null {
   for (const read of reads) {
     if (history.source(read) !== null) continue;
-    for (const writes of history.writesOf(read.key).values()) {
-      const write = clocks.latest(read, writes);
+    for (const writes of history.getWritesByChain(read.key).values()) {
+      const write = clocks.findLatestWrite(read, writes);
       if (write === null) continue;
       const graph = buildGraphWith(history, edges.values());
       return createViolation('WriteHBInitRead', [write, read], describeInitialRead(history, graph, write, read));
@@ -90,8 +90,8 @@ function addForcedEdges(
   for (const read of reads) {
     const source = history.source(read);
     if (!source) continue;
-    for (const writes of history.writesOf(read.key).values()) {
-      const write = clocks.latest(read, writes);
+    for (const writes of history.getWritesByChain(read.key).values()) {
+      const write = clocks.findLatestWrite(read, writes);
       if (write === null || write === source || clocks.includes(source, write)) continue;
       const name = `${write.id} ${source.id}`;
       if (edges.has(name)) continue;

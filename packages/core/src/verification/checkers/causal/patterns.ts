@@ -3,7 +3,7 @@ import { findComponents } from '../graph/components.ts';
 import { CycleSearch } from '../graph/cycles.ts';
 import type { Digraph } from '../graph/digraph.ts';
 import { clientOf } from '../history.ts';
-import { toMapKey, type RecordedOperation, getWrittenValue } from '../recorded.ts';
+import { getWrittenValue, type RecordedOperation, toMapKey } from '../recorded.ts';
 import { Clocks } from './clocks.ts';
 import { describeAccess, describePath, findShortestPath } from './explain.ts';
 import type { Access, CausalHistory } from './history.ts';
@@ -41,8 +41,9 @@ export function findCausalPatterns(history: CausalHistory, graph: Digraph, clock
   for (const read of history.reads()) {
     const source = history.source(read);
     if (source === undefined) continue;
-    for (const writes of history.writesOf(read.key).values()) {
-      const write: Access | null = source === null ? findFirstPrecedingWrite(clocks, read, writes) : clocks.latest(read, writes);
+    for (const writes of history.getWritesByChain(read.key).values()) {
+      const write: Access | null =
+        source === null ? findFirstPrecedingWrite(clocks, read, writes) : clocks.findLatestWrite(read, writes);
       if (write === null || write === source || (source !== null && !clocks.includes(write, source))) continue;
       const pattern = source === null ? 'WriteCOInitRead' : 'WriteCORead';
       if (counts[pattern]++ < MAX_PER_PATTERN)
@@ -54,7 +55,7 @@ export function findCausalPatterns(history: CausalHistory, graph: Digraph, clock
 }
 
 function findFirstPrecedingWrite(clocks: Clocks, read: Access, writes: readonly Access[]): Access | null {
-  const write = clocks.latest(read, writes);
+  const write = clocks.findLatestWrite(read, writes);
   return write === null ? null : (writes[0] ?? null);
 }
 
@@ -69,11 +70,19 @@ function staleReadViolation(
   const path = describePath(history, findShortestPath(graph, write.id, read.id, CAUSAL_EDGES));
   const readAfterWrite = `the read comes causally after ${describeAccess(write)}: ${path}`;
   if (source === null) {
-    return createViolation(pattern, [write, read], `${describeAccess(read)} saw the initial value, yet ${readAfterWrite}.`);
+    return createViolation(
+      pattern,
+      [write, read],
+      `${describeAccess(read)} saw the initial value, yet ${readAfterWrite}.`,
+    );
   }
   const overwritePath = describePath(history, findShortestPath(graph, source.id, write.id, CAUSAL_EDGES));
   const writeAfterSource = `that write itself comes causally after ${describeAccess(source)}: ${overwritePath}`;
-  return createViolation(pattern, [source, write, read], `${describeAccess(read)} is stale: ${readAfterWrite}. And ${writeAfterSource}.`);
+  return createViolation(
+    pattern,
+    [source, write, read],
+    `${describeAccess(read)} is stale: ${readAfterWrite}. And ${writeAfterSource}.`,
+  );
 }
 
 /** Checks causal convergence: the conflict order that reads imply between concurrent writes must be acyclic. */
@@ -82,14 +91,14 @@ export function findCyclicConflict(history: CausalHistory, clocks: Clocks): Caus
   for (const read of history.reads()) {
     const source = history.source(read);
     if (!source) continue;
-    for (const writes of history.writesOf(read.key).values()) {
-      const write = clocks.latest(read, writes);
+    for (const writes of history.getWritesByChain(read.key).values()) {
+      const write = clocks.findLatestWrite(read, writes);
       if (write !== null && write !== source) builder.addEdge(write.id, source.id, ORDER.conflict, read.id);
     }
   }
   const graph = builder.build();
   const mask = CAUSAL_EDGES | ORDER.conflict;
-  if (Clocks.of(graph, mask, history) !== null) return [];
+  if (Clocks.compute(graph, mask, history) !== null) return [];
   return [findCycleViolation('CyclicCF', history, graph, ORDER.conflict, mask)];
 }
 
@@ -100,9 +109,11 @@ export function findCycleViolation(
   start: number,
   mask: number,
 ): CausalViolation {
-  const { of, cyclic } = findComponents(graph, mask);
+  const { componentOf, cyclicComponents } = findComponents(graph, mask);
   const search = new CycleSearch(graph, MAX_VISITS);
-  const cycles = cyclic.map((members) => search.shortest(members, of, { start, rest: mask }, null));
+  const cycles = cyclicComponents.map((members) =>
+    search.findShortest(members, componentOf, { start, rest: mask }, null),
+  );
   const cycle = cycles.filter((each) => each !== null).sort((a, b) => a.length - b.length)[0];
   assert(cycle !== undefined, 'edges that cannot be put in an order hold a cycle of the kind that was added');
   const accesses = cycle.map(({ from }) => history.access(from));
@@ -119,7 +130,11 @@ function describePattern(pattern: CausalPattern, history: CausalHistory, reader:
   return `no order explains all that process ${clientOf(history.access(reader).operation)} read`;
 }
 
-export function createViolation(pattern: CausalPattern, accesses: readonly Access[], sentence: string): CausalViolation {
+export function createViolation(
+  pattern: CausalPattern,
+  accesses: readonly Access[],
+  sentence: string,
+): CausalViolation {
   const text = `${sentence.slice(0, 1).toUpperCase()}${sentence.slice(1)}`;
   return { pattern, operations: accesses.map(({ operation }) => operation), sentence: text };
 }

@@ -71,7 +71,10 @@ export function checkConvergence(
     }));
     const difference = findDifference(key, observations);
     if (difference === null) continue;
-    const late = options.settled === true ? [] : orderedOperations.filter((each) => each.key === key && isIndeterminateWrite(each));
+    const late =
+      options.settled === true
+        ? []
+        : orderedOperations.filter((each) => each.key === key && isIndeterminateWrite(each));
     if (mayExplain(late, difference)) inconclusiveKeys.push(key);
     else violations.push(difference);
   }
@@ -91,7 +94,8 @@ export function checkReplicaStates(replicas: readonly ReplicaState[]): Convergen
     const difference = findDifference(key, observations);
     if (difference !== null) violations.push(difference);
   }
-  const tooFewReason = replicas.length < 2 ? 'fewer than two replicas were given: pass the states of all of them' : null;
+  const tooFewReason =
+    replicas.length < 2 ? 'fewer than two replicas were given: pass the states of all of them' : null;
   const emptyReason = keys.size === 0 ? 'all replicas are empty, so their equality proves nothing: write first' : null;
   return { ...buildVerdict(violations, tooFewReason ?? emptyReason), keys: keys.size };
 }

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { type OperationTuple, sequentialHistory, TIMEOUT_MS, propertyOptions } from '../recorded.test-support.ts';
+import { type OperationTuple, propertyOptions, sequentialHistory, TIMEOUT_MS } from '../recorded.test-support.ts';
 import { checkConvergence, checkReplicaStates } from './index.ts';
 
 describe('final reads', () => {
@@ -92,7 +92,9 @@ describe('final reads', () => {
     ]) {
       expect(checkConvergence(history)).toMatchObject({ result: 'unknown', keys: 0 });
     }
-    expect(checkConvergence(sequentialHistory([0, 'read', null], [1, 'read', null]))).toMatchObject({ result: 'unknown' });
+    expect(checkConvergence(sequentialHistory([0, 'read', null], [1, 'read', null]))).toMatchObject({
+      result: 'unknown',
+    });
     const earlyReadsHistory = sequentialHistory([0, 'read', 1], [1, 'read', 2], [0, 'write', 2]);
     expect(checkConvergence(earlyReadsHistory, { quietFrom: 0 }).result).toBe('invalid');
   });

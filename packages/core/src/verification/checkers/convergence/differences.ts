@@ -1,4 +1,4 @@
-import { formatValue, toMapKey, quoteKey } from '../recorded.ts';
+import { formatValue, quoteKey, toMapKey } from '../recorded.ts';
 
 /** A key whose value differs between replicas. */
 export interface ConvergenceViolation {
@@ -42,7 +42,9 @@ function describeDifference(value: unknown, majorityValue: unknown): string {
   if (Array.isArray(value) && Array.isArray(majorityValue)) {
     const [missing, extra] = [subtract(majorityValue, value), subtract(value, majorityValue)];
     if (missing.length === 0 && extra.length === 0) {
-      return value.length === majorityValue.length ? ': the same in another order' : ': different numbers of duplicates';
+      return value.length === majorityValue.length
+        ? ': the same in another order'
+        : ': different numbers of duplicates';
     }
     return `: ${describeChanges(missing, extra)}`;
   }

@@ -18,7 +18,7 @@ export interface OperationLabel {
   /** For example, `read x → 2`. */
   readonly action: string;
   /** `failed`, `? unknown` or empty. */
-  readonly ending: string;
+  readonly outcomeSuffix: string;
 }
 
 export function labelOperation(operation: DrawnOperation, shouldTruncate = true): OperationLabel {
@@ -27,21 +27,28 @@ export function labelOperation(operation: DrawnOperation, shouldTruncate = true)
     return shouldTruncate ? truncate(text, MAX_NAME_COLUMNS) : text;
   };
   const { f, key, outcome, value, member } = operation;
-  const ending = outcome === 'ok' ? '' : outcome === 'fail' ? 'failed' : '? unknown';
+  const outcomeSuffix = outcome === 'ok' ? '' : outcome === 'fail' ? 'failed' : '? unknown';
   const start = key === '' ? printable(f) : `${printable(f)} ${name(key)}`;
   const memberSuffix = member === undefined ? '' : ` at m${member}`;
   if (f === 'cas' && Array.isArray(value) && value.length === 2) {
-    return { action: `${start} ${name(value[0])}→${name(value[1])}${memberSuffix}`, ending };
+    return { action: `${start} ${name(value[0])}→${name(value[1])}${memberSuffix}`, outcomeSuffix };
   }
   // Only a completed read has a value: the one that it returned.
-  if (f === 'read') return { action: outcome === 'ok' ? `${start}${memberSuffix} → ${name(value)}` : start + memberSuffix, ending };
-  return { action: (value === null || value === undefined ? start : `${start} ${name(value)}`) + memberSuffix, ending };
+  if (f === 'read')
+    return {
+      action: outcome === 'ok' ? `${start}${memberSuffix} → ${name(value)}` : start + memberSuffix,
+      outcomeSuffix,
+    };
+  return {
+    action: (value === null || value === undefined ? start : `${start} ${name(value)}`) + memberSuffix,
+    outcomeSuffix,
+  };
 }
 
 /** Returns the untruncated label, for titles and lists. */
 export function formatFullLabel(operation: DrawnOperation): string {
-  const { action, ending } = labelOperation(operation, false);
-  return ending === '' ? action : `${action} ${ending}`;
+  const { action, outcomeSuffix } = labelOperation(operation, false);
+  return outcomeSuffix === '' ? action : `${action} ${outcomeSuffix}`;
 }
 
 /** Returns the label of an operation's client: `p3`, or its name. */

@@ -10,7 +10,7 @@ export interface Excerpt {
   readonly otherKeys: number;
   readonly faults: readonly FaultSpan[];
   readonly leaders: readonly LeaderSpan[];
-  readonly faultsLeftOut: number;
+  readonly omittedFaultCount: number;
   readonly axis: Axis;
 }
 
@@ -64,10 +64,15 @@ function select(
   const otherKeys = operations.length - sameKey.length;
   if (sameKey.length <= limit) return { kept: new Set(invocations(sameKey)), otherKeys };
   const upToViolation = sameKey.filter(({ invokedAt }) => invokedAt < violation.completedAt);
-  const operationsAfter = sameKey.slice(upToViolation.length, upToViolation.length + Math.min(MAX_AFTER_VIOLATION, Math.floor(limit / 4)));
+  const operationsAfter = sameKey.slice(
+    upToViolation.length,
+    upToViolation.length + Math.min(MAX_AFTER_VIOLATION, Math.floor(limit / 4)),
+  );
   const remaining = limit - operationsAfter.length;
   const observedValue = canonical(violation.f === 'cas' ? (violation.value as unknown[])[0] : violation.value);
-  const olderWrites = upToViolation.slice(0, Math.max(0, upToViolation.length - remaining)).filter((each) => writesValue(each, observedValue));
+  const olderWrites = upToViolation
+    .slice(0, Math.max(0, upToViolation.length - remaining))
+    .filter((each) => writesValue(each, observedValue));
   const writesOfValue = olderWrites.slice(-Math.min(MAX_OLDER_WRITES, Math.floor(remaining / 2)));
   const nearby = upToViolation.slice(Math.max(0, upToViolation.length - (remaining - writesOfValue.length)));
   const violating = sameKey.filter(({ invokedAt }) => invokedAt === violation.invokedAt);
@@ -94,7 +99,7 @@ function selectSpansAndAxis(
   assert(timesUs !== undefined || faults.length + leaders.length === 0, 'faults are placed by the times of the events');
   if (timesUs === undefined) {
     const moments = sortedPositions.map((position) => ({ position, timeUs: null }));
-    return { axis: new Axis(moments), faults: [], leaders: [], faultsLeftOut: 0 };
+    return { axis: new Axis(moments), faults: [], leaders: [], omittedFaultCount: 0 };
   }
   const events = sortedPositions.map((position) => ({
     position,
@@ -120,7 +125,7 @@ function selectSpansAndAxis(
     ),
     faults: nearby,
     leaders: leaderSpans,
-    faultsLeftOut: faults.length - nearby.length,
+    omittedFaultCount: faults.length - nearby.length,
   };
 }
 
@@ -134,7 +139,11 @@ function merge(events: readonly { position: number; timeUs: number }[], boundari
   const moments: Moment[] = [];
   let next = 0;
   for (const event of events) {
-    for (let boundaryUs = boundaries[next]; boundaryUs !== undefined && boundaryUs <= event.timeUs; boundaryUs = boundaries[++next]) {
+    for (
+      let boundaryUs = boundaries[next];
+      boundaryUs !== undefined && boundaryUs <= event.timeUs;
+      boundaryUs = boundaries[++next]
+    ) {
       moments.push({ position: null, timeUs: boundaryUs });
     }
     moments.push(event);
@@ -164,12 +173,12 @@ export class Axis {
     return this.#moments.length;
   }
 
-  ofEvent(position: number): number {
+  rankOfEvent(position: number): number {
     return defined(this.#rankOfPosition.get(position), 'every event of a drawn operation is on the axis');
   }
 
   /** Returns the rank at which a span begins or ends. Times outside the picture map to its edges, -1 or `length`. */
-  ofBoundary(timeUs: number): number {
+  rankOfBoundary(timeUs: number): number {
     return this.#rankOfBoundary.get(timeUs) ?? (timeUs < (this.timeUs(0) ?? 0) ? -1 : this.length);
   }
 

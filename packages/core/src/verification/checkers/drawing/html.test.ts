@@ -14,7 +14,11 @@ const DRAWING: HistoryDrawing = {
     { label: 'torn write', fromUs: 25, toUs: 25, members: [2], kind: 'disk' },
   ],
   leaders: [{ member: 1, term: 4, fromUs: 0, toUs: null }],
-  violation: { operation: staleRead, sentence: 'Process 0 read 1 too late.', longestOrder: [operation(0, 'write', 1, 0, 1)] },
+  violation: {
+    operation: staleRead,
+    sentence: 'Process 0 read 1 too late.',
+    longestOrder: [operation(0, 'write', 1, 0, 1)],
+  },
 };
 
 const count = (text: string, part: string): number => text.split(part).length - 1;

@@ -4,7 +4,7 @@ import { type Chart, ChartBuilder, type ChartSpan, type ChartTone } from '../../
 import { chartSvg, escapeMarkup } from '../../../clocks/chart-drawing.ts';
 import { checkHistoryDrawing } from '../arguments.ts';
 import { clientOf } from '../history.ts';
-import { formatClient, formatDuration, formatMilliseconds, formatFullLabel, plural, printable } from './describe.ts';
+import { formatClient, formatDuration, formatFullLabel, formatMilliseconds, plural, printable } from './describe.ts';
 import { type Excerpt, selectExcerpt } from './excerpt.ts';
 import type { DrawnOperation, FaultKind, FaultSpan, HistoryDrawing } from './history-drawing.ts';
 import { drawSpaceTimeSvg } from './space-time.ts';
@@ -35,7 +35,8 @@ export function drawHtml(drawing: HistoryDrawing): string {
     processes === 1 ? '1 process' : `${processes} processes`,
     plural(faults.length, 'fault'),
   ];
-  const omissionNote = chart.bars.length === operations.length ? '' : `The ${chart.bars.length} most relevant are drawn. `;
+  const omissionNote =
+    chart.bars.length === operations.length ? '' : `The ${chart.bars.length} most relevant are drawn. `;
   const body = [
     `<h1>${title}</h1>`,
     `<p>${summary.join(', ')}. ${omissionNote}Time runs down in even steps; what matters is the order.</p>`,
@@ -133,13 +134,13 @@ function layOut(drawing: HistoryDrawing, { rows, leaders, faults, axis }: Excerp
   // Several spans may begin or end at one rank of the axis, and each needs a row.
   const ends = [
     ...spans.flatMap((span) => {
-      const start = { item: span, rank: axis.ofBoundary(span.fromUs), atUs: span.fromUs };
+      const start = { item: span, rank: axis.rankOfBoundary(span.fromUs), atUs: span.fromUs };
       if (span.toUs === null || span.toUs === span.fromUs) return [start];
-      return [start, { item: span, rank: axis.ofBoundary(span.toUs), atUs: span.toUs }];
+      return [start, { item: span, rank: axis.rankOfBoundary(span.toUs), atUs: span.toUs }];
     }),
     ...operations.flatMap((item) =>
       [item.invokedAt, item.completedAt].filter(Number.isFinite).map((position) => {
-        return { item, rank: axis.ofEvent(position), atUs: drawing.timesUs?.[position] ?? 0 };
+        return { item, rank: axis.rankOfEvent(position), atUs: drawing.timesUs?.[position] ?? 0 };
       }),
     ),
   ].sort((a, b) => a.rank - b.rank || a.atUs - b.atUs);

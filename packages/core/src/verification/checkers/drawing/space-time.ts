@@ -4,7 +4,7 @@ import { checkArgument } from '../../../base/argument-checks.ts';
 import { type Chart, ChartBuilder, type ChartSpan, type ChartTone } from '../../../clocks/chart.ts';
 import { chartSvg, chartText, type Strokes } from '../../../clocks/chart-drawing.ts';
 import { ARRAY, WIDTH } from '../arguments.ts';
-import { toAscii, displayWidth, formatDuration, pad, plural, printable, truncate } from './describe.ts';
+import { displayWidth, formatDuration, pad, plural, printable, toAscii, truncate } from './describe.ts';
 
 /** How a member's lane looks. */
 export type MemberState = 'follower' | 'candidate' | 'leader' | 'down' | 'paused';
@@ -142,12 +142,12 @@ function layOut(drawing: SpaceTimeDrawing, maxMoments: number): { chart: Chart; 
   all.sort((a, b) => a.atUs - b.atUs || ORDER[a.type] - ORDER[b.type]);
   const leftOut = Math.max(0, all.length - maxMoments);
   const rows = new RowBuilder(drawing.members, all[leftOut - 1]?.atUs ?? Number.NEGATIVE_INFINITY);
-  for (const moment of all.slice(0, leftOut)) if (moment.type === 'change') rows.become(moment.change, -1);
+  for (const moment of all.slice(0, leftOut)) if (moment.type === 'change') rows.setState(moment.change, -1);
   const shown = all.slice(leftOut);
   const unsent = shown.flatMap((moment) => (moment.type === 'arrival' ? moment.message : []));
   unsent.sort((a, b) => b.sentUs - a.sentUs);
   for (const moment of shown) {
-    while ((unsent.at(-1)?.sentUs ?? moment.atUs) < moment.atUs) rows.sending(unsent.pop() as DrawnMessage);
+    while ((unsent.at(-1)?.sentUs ?? moment.atUs) < moment.atUs) rows.addSend(unsent.pop() as DrawnMessage);
     if (moment.type === 'change') rows.change(moment.change);
     else rows.message(moment.message);
   }
@@ -171,7 +171,7 @@ class RowBuilder {
     for (const member of members) this.#builder.lanes.push({ name: `m${member}`, type: 'process' });
   }
 
-  become({ member, state }: Pick<MemberChange, 'member' | 'state'>, x: number): void {
+  setState({ member, state }: Pick<MemberChange, 'member' | 'state'>, x: number): void {
     const { type = null, x: since = 0 } = this.#states.get(member) ?? {};
     const lane = this.#members.indexOf(member);
     if (type !== null && since < x && lane >= 0) this.#builder.spans.push({ lane, x: since, endX: x, type });
@@ -181,12 +181,12 @@ class RowBuilder {
   change(change: MemberChange): void {
     const { member, atUs, state } = change;
     const label = `m${member} ${printable(change.label)}`;
-    this.become(change, this.times.length);
+    this.setState(change, this.times.length);
     this.#addMark(member, this.#addRow(atUs), label, `${label}, at ${formatDuration(atUs)}`, STATE_STYLES[state][1]);
   }
 
   /** Returns the unlabelled mark at which a message begins. Messages that a member sends simultaneously share it. */
-  sending({ from, sentUs }: DrawnMessage): number {
+  addSend({ from, sentUs }: DrawnMessage): number {
     const name = `${from} ${sentUs}`;
     const mark =
       this.#sendMarks.get(name) ??
@@ -206,13 +206,19 @@ class RowBuilder {
       return;
     }
     const latency = formatDuration(receivedUs - sentUs);
-    const sent = this.sending(message);
-    const mark = this.#addMark(to, this.#addRow(receivedUs), `${label} (${latency})`, `${route}, arrived ${latency} later`, 'plain');
+    const sent = this.addSend(message);
+    const mark = this.#addMark(
+      to,
+      this.#addRow(receivedUs),
+      `${label} (${latency})`,
+      `${route}, arrived ${latency} later`,
+      'plain',
+    );
     this.#builder.arrow(sent, mark, label);
   }
 
   finish(): Chart {
-    for (const member of this.#members) this.become({ member, state: 'follower' }, this.times.length);
+    for (const member of this.#members) this.setState({ member, state: 'follower' }, this.times.length);
     return this.#builder.finish(this.times.length, null);
   }
 

@@ -1,15 +1,15 @@
 import { checkArgument } from '../../../base/argument-checks.ts';
 import { checkHistoryDrawing, WIDTH } from '../arguments.ts';
 import {
-  toAscii,
-  formatClient,
   displayWidth,
+  formatClient,
   formatDuration,
   formatFullLabel,
   labelOperation,
   pad,
   plural,
   printable,
+  toAscii,
   truncate,
   wrap,
 } from './describe.ts';
@@ -146,10 +146,10 @@ class TextPicture {
 
   /** Renders the counts of omitted items, the longest legal order and the notes. */
   remarks(): string[] {
-    const { otherKeys, faultsLeftOut } = this.#excerpt;
+    const { otherKeys, omittedFaultCount } = this.#excerpt;
     const remarks: string[] = [];
     if (otherKeys > 0) remarks.push(`${plural(otherKeys, 'operation')} on other keys left out.`);
-    if (faultsLeftOut > 0) remarks.push(`${plural(faultsLeftOut, 'fault')} outside this picture left out.`);
+    if (omittedFaultCount > 0) remarks.push(`${plural(omittedFaultCount, 'fault')} outside this picture left out.`);
     const order = this.#drawing.violation?.longestOrder ?? [];
     if (order.length > 0) {
       const last = order.slice(-MAX_LISTED_ORDER).map((each) => `${formatFullLabel(each)} (${formatClient(each)})`);
@@ -165,23 +165,24 @@ class TextPicture {
   }
 
   #formatLabel(operation: DrawnOperation): string {
-    const { action, ending } = labelOperation(operation);
-    const suffix = ending === '' ? '' : ` ${ending}`;
+    const { action, outcomeSuffix } = labelOperation(operation);
+    const suffix = outcomeSuffix === '' ? '' : ` ${outcomeSuffix}`;
     return pad(truncate(this.#sanitize(action), this.#labelColumns - suffix.length) + suffix, this.#labelColumns);
   }
 
   #renderBar(operation: DrawnOperation, isViolation: boolean): string {
     const { axis } = this.#excerpt;
-    const from = this.#column(axis.ofEvent(operation.invokedAt));
-    const to = operation.outcome === 'info' ? this.#barColumns - 1 : this.#column(axis.ofEvent(operation.completedAt));
+    const from = this.#column(axis.rankOfEvent(operation.invokedAt));
+    const to =
+      operation.outcome === 'info' ? this.#barColumns - 1 : this.#column(axis.rankOfEvent(operation.completedAt));
     return drawBar(from, to, isViolation ? this.#strokes.violation : this.#strokes[operation.outcome]);
   }
 
   #renderSpan(label: string, span: FaultSpan | LeaderSpan): string {
     const { axis } = this.#excerpt;
     const columns = this.#processColumns + 1 + this.#labelColumns;
-    const from = this.#column(axis.ofBoundary(span.fromUs));
-    const to = span.toUs === null ? this.#barColumns - 1 : this.#column(axis.ofBoundary(span.toUs));
+    const from = this.#column(axis.rankOfBoundary(span.fromUs));
+    const to = span.toUs === null ? this.#barColumns - 1 : this.#column(axis.rankOfBoundary(span.toUs));
     const isInstantaneous = span.toUs === span.fromUs;
     const stroke = span.toUs === null ? this.#strokes.open : this.#strokes.fault;
     const name = pad(truncate(this.#sanitize(label), columns), columns);

@@ -18,7 +18,7 @@ export function parseEdnHistory(text: string): RecordedHistory {
   const reader = new EdnReader(stripHeaderAndFooter(text, /^[ \t]*(?:#[\w./]+\s*)?[[({]/m, collector));
   try {
     let closingBracket: string | null = null;
-    while (!reader.ended) {
+    while (!reader.isAtEnd) {
       reader.skipTag();
       if (closingBracket !== null && reader.take(closingBracket)) closingBracket = null;
       else if (closingBracket === null && reader.take('[')) closingBracket = ']';
@@ -62,13 +62,15 @@ function addEvent(reader: EdnReader, collector: EventCollector): void {
   };
   const client = getRequiredField(':process');
   if (isNemesis(client))
-    return collector.leaveOutNemesis(keywordName(fields[':type']), keywordName(fields[':f']), line);
+    return collector.skipNemesisEvent(keywordName(fields[':type']), keywordName(fields[':f']), line);
   const process = collector.processOf(clientName(client), line);
   const type = parseEventType(keywordName(getRequiredField(':type')));
   if (type === undefined) throw malformed(location, 'has an unknown :type: use one of :invoke, :ok, :fail, :info');
-  const f = keywordName(fields[':f'] ?? collector.functionOf(process, type, fields[':value']) ?? getRequiredField(':f'));
+  const f = keywordName(
+    fields[':f'] ?? collector.inferFunction(process, type, fields[':value']) ?? getRequiredField(':f'),
+  );
   if (f === '') throw malformed(location, 'has no :f: write what the operation does, such as :read');
-  collector.follow(fields[':index'], line);
+  collector.checkIndexOrder(fields[':index'], line);
   const key = fields[':key'] === undefined ? '' : collector.keyText(fields[':key']);
   const time = roughNumber(fields[':time']);
   const event = { process, type, f, key, value: fields[':value'] };

@@ -23,7 +23,7 @@ const CHARACTERS: ReadonlyMap<string, string> = new Map([
 ]);
 const SET = '#set';
 
-export function stringOf(text: string): string {
+export function encodeString(text: string): string {
   return RESEMBLES_ATOM.test(text) ? JSON.stringify(text) : text;
 }
 
@@ -35,13 +35,13 @@ export function decodeString(value: unknown): string | null {
 }
 
 /** Encodes a character literal. `name` is the text after the backslash. */
-export function characterOf(name: string): string {
+export function encodeCharacter(name: string): string {
   const code = /^u[0-9a-fA-F]{4}$/.test(name) ? Number.parseInt(name.slice(1), 16) : null;
   return `\\${code === null ? (CHARACTERS.get(name) ?? name) : String.fromCharCode(code)}`;
 }
 
 /** Converts a keyword, number, symbol or similar token. */
-export function atomOf(token: string): unknown {
+export function encodeAtom(token: string): unknown {
   if (token.startsWith(':') || token.startsWith('#')) return token;
   if (token === 'nil') return null;
   if (token === 'true' || token === 'false') return token === 'true';
@@ -68,7 +68,7 @@ function encodeRatio(numerator: string, denominator: string): unknown {
   return bottom === divisor ? integerOf(String(top / divisor)) : `${top / divisor}/${bottom / divisor}`;
 }
 
-export function setOf(items: readonly unknown[]): unknown {
+export function encodeSet(items: readonly unknown[]): unknown {
   return { [SET]: inCanonicalOrder(items) };
 }
 
@@ -78,7 +78,7 @@ export function getSetElements(value: unknown): readonly unknown[] | undefined {
   return (value as { readonly [SET]: readonly unknown[] })[SET];
 }
 
-export function taggedOf(tag: string, value: unknown): unknown {
+export function encodeTagged(tag: string, value: unknown): unknown {
   if (typeof value !== 'string') return { [`#${tag}`]: value };
   if (tag === 'uuid') return { '#uuid': value.toLowerCase() };
   return { [`#${tag}`]: tag === 'inst' ? normalizeInstant(value) : value };

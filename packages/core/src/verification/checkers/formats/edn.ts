@@ -1,4 +1,4 @@
-import { atomOf, characterOf, keyText, setOf, stringOf, taggedOf } from './edn-values.ts';
+import { encodeAtom, encodeCharacter, encodeSet, encodeString, encodeTagged, keyText } from './edn-values.ts';
 
 /** An error in an EDN text, with its line. */
 export class EdnError extends Error {
@@ -36,7 +36,10 @@ export class EdnReader {
 
   /** The current line: that of the last form read, or of the next form once whitespace has been skipped. */
   get line(): number {
-    for (let newlineIndex = this.#text.indexOf('\n', this.#countedUpTo); newlineIndex >= 0 && newlineIndex < this.#position; ) {
+    for (
+      let newlineIndex = this.#text.indexOf('\n', this.#countedUpTo);
+      newlineIndex >= 0 && newlineIndex < this.#position;
+    ) {
       this.#line++;
       this.#countedUpTo = newlineIndex + 1;
       newlineIndex = this.#text.indexOf('\n', this.#countedUpTo);
@@ -45,13 +48,13 @@ export class EdnReader {
   }
 
   /** Whether only whitespace, comments and discarded forms follow. */
-  get ended(): boolean {
+  get isAtEnd(): boolean {
     this.#skipIgnored(0);
     return this.#position >= this.#text.length;
   }
 
   /** Whether the last form read is followed by whitespace or the end of the input. */
-  get endsColumn(): boolean {
+  get isAtColumnEnd(): boolean {
     return /^(?:\s|$)/.test(this.#text.slice(this.#position, this.#position + 1));
   }
 
@@ -82,13 +85,13 @@ export class EdnReader {
       case '{':
         return this.#readMap(depth, '');
       case '"':
-        return stringOf(this.#readString());
+        return encodeString(this.#readString());
       case '\\': {
         const start = this.#position;
         // The character itself may be one that would end a symbol.
         this.#position += 2;
         this.#match(TOKEN);
-        return characterOf(this.#text.slice(start + 1, this.#position));
+        return encodeCharacter(this.#text.slice(start + 1, this.#position));
       }
       case '#':
         return this.#readDispatchForm(depth);
@@ -97,7 +100,7 @@ export class EdnReader {
       case '}':
         throw this.#createError(`has a "${character}" that closes nothing`);
       default:
-        return atomOf(this.#match(TOKEN));
+        return encodeAtom(this.#match(TOKEN));
     }
   }
 
@@ -149,9 +152,9 @@ export class EdnReader {
     this.#position++;
     switch (this.#text[this.#position]) {
       case '{':
-        return setOf(this.#readItems('}', depth));
+        return encodeSet(this.#readItems('}', depth));
       case '#':
-        return atomOf(`#${this.#match(TOKEN)}`);
+        return encodeAtom(`#${this.#match(TOKEN)}`);
       case ':': {
         const namespace = this.#match(TOKEN).slice(1);
         if (this.#text[this.#position] !== '{') throw this.#createError('has a namespace without a map after it');
@@ -163,7 +166,7 @@ export class EdnReader {
       default: {
         const tag = this.#match(TOKEN);
         if (tag === '') throw this.#createError('has a "#" with nothing to read after it');
-        return taggedOf(tag, this.next(depth + 1));
+        return encodeTagged(tag, this.next(depth + 1));
       }
     }
   }

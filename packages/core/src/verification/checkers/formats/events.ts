@@ -79,8 +79,8 @@ export class EventCollector {
     return this.#provisionalNumbers.get(name) as number;
   }
 
-  leaveOutNemesis(type: unknown, f: unknown, line: number): void {
-    this.leaveOut('events of the nemesis', line);
+  skipNemesisEvent(type: unknown, f: unknown, line: number): void {
+    this.skipLine('events of the nemesis', line);
     if (type === 'invoke' && !this.#nemesisCalls.has(f)) this.#nemesisCalls.set(f, line);
   }
 
@@ -90,14 +90,14 @@ export class EventCollector {
   }
 
   /** Counts an ignored line. `what` is a description such as "events of the nemesis". */
-  leaveOut(what: string, line: number): void {
+  skipLine(what: string, line: number): void {
     const existing = this.#skippedLines.get(what);
     if (existing === undefined) this.#skippedLines.set(what, { count: 1, firstLine: line });
     else existing.count++;
   }
 
   /** Records that a skipped line may have been an event, which makes any verdict uncertain. */
-  doubt(reason: string): void {
+  markUncertain(reason: string): void {
     this.#uncertaintyReason ??= reason;
   }
 
@@ -105,11 +105,13 @@ export class EventCollector {
    * Checks that the file's event indexes increase. If they do not, it may hold several runs that each start from the
    * initial state.
    */
-  follow(index: unknown, line: number): void {
+  checkIndexOrder(index: unknown, line: number): void {
     if (typeof index !== 'number') return;
     if (index <= this.#lastIndex) {
       const order = `line ${line} has the index ${index} after ${this.#lastIndex}`;
-      this.doubt(`${order}: if the file holds several runs, check each by itself; else put the events in order`);
+      this.markUncertain(
+        `${order}: if the file holds several runs, check each by itself; else put the events in order`,
+      );
     }
     this.#lastIndex = index;
   }
@@ -118,7 +120,7 @@ export class EventCollector {
    * Infers a missing `f`, or returns undefined. Elle's histories omit it: a value with micro-operations implies `txn`,
    * and a completion has the `f` of its process's last invocation.
    */
-  functionOf(process: unknown, type: unknown, value: unknown): string | undefined {
+  inferFunction(process: unknown, type: unknown, value: unknown): string | undefined {
     if (hasSteps(value)) return 'txn';
     return type === 'invoke' ? undefined : this.events.findLast((event) => event.process === process)?.f;
   }
@@ -141,7 +143,9 @@ export class EventCollector {
     const where: Where = (position) => `line ${lines[position] ?? '?'}`;
     for (const [f, line] of this.#nemesisCalls) {
       if (!this.events.some((event) => event.f === f)) continue;
-      this.doubt(`line ${line} is a ${canonical(f)} of "nemesis", which is left out: if that is a client, rename it`);
+      this.markUncertain(
+        `line ${line} is a ${canonical(f)} of "nemesis", which is left out: if that is a client, rename it`,
+      );
     }
     const numberedEvents = this.#assignProcessNumbers();
     const translated = translate === undefined ? numberedEvents : numberedEvents.map(translate);
@@ -150,7 +154,9 @@ export class EventCollector {
       pairOperations(events, where);
     } catch (error) {
       // The missing event was probably in a line that could not be read.
-      throw this.#uncertaintyReason === null ? error : malformed('the events do not fit together:', this.#uncertaintyReason, error);
+      throw this.#uncertaintyReason === null
+        ? error
+        : malformed('the events do not fit together:', this.#uncertaintyReason, error);
     }
     const leftOut = [...this.#skippedLines].map(([what, found]): LeftOut => ({ what, ...found }));
     return { events, where, leftOut, doubt: this.#uncertaintyReason };

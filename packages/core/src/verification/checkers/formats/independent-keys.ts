@@ -5,7 +5,11 @@ import { type HistoryEvent, malformed, type Where } from '../history.ts';
  * history is recognized by a read invoked with `[key nil]`, or a cas with `[key [old new]]`. Other histories are
  * returned unchanged. Throws `MalformedHistory` if only some operations have a key.
  */
-export function separateKeys(events: HistoryEvent[], describePosition: Where, formatKey: (key: unknown) => string): HistoryEvent[] {
+export function separateKeys(
+  events: HistoryEvent[],
+  describePosition: Where,
+  formatKey: (key: unknown) => string,
+): HistoryEvent[] {
   const invocations = events.filter(({ type }) => type === 'invoke');
   const read = invocations.find(isTupleRead);
   if (read === undefined && !invocations.some(isTupleCas)) return events;

@@ -36,14 +36,16 @@ export function parseJepsenLog(text: string): RecordedHistory {
     const eventType = parseEventType(type);
     const client = parseClient(process, content);
     if (isNemesis(client)) {
-      collector.leaveOutNemesis(type, f, line);
+      collector.skipNemesisEvent(type, f, line);
     } else if (eventType !== undefined && client !== undefined) {
       const value = parseValue(rest, eventType, line);
       collector.addForeign({ process: collector.processOf(client, line), type: eventType, f, key: '', value }, line);
     } else if (content.trim() !== '') {
-      collector.leaveOut('lines without an operation', line);
+      collector.skipLine('lines without an operation', line);
       if (DAMAGED_OPERATION.test(content)) {
-        collector.doubt(`line ${line} looks like an operation but cannot be read: write it as "0 :invoke :read nil"`);
+        collector.markUncertain(
+          `line ${line} looks like an operation but cannot be read: write it as "0 :invoke :read nil"`,
+        );
       }
     }
   }
@@ -85,7 +87,7 @@ function parseValue(rest: string, type: string, line: number): unknown {
   try {
     const reader = new EdnReader(rest);
     const value = reader.next();
-    if (reader.endsColumn) return value;
+    if (reader.isAtColumnEnd) return value;
     throw new EdnError(line, 'is followed by other characters');
   } catch (error) {
     if (error instanceof EdnError)

@@ -32,7 +32,7 @@ export function parseJsonLines(text: string): RecordedHistory {
       continue;
     }
     if (isNemesis(value['process'])) {
-      collector.leaveOutNemesis(value['type'], value['f'], line);
+      collector.skipNemesisEvent(value['type'], value['f'], line);
       continue;
     }
     const isCompletion = isMaelstromCompletion(value);
@@ -60,7 +60,7 @@ function normalizeEvent(
     index: unquoteNumber(index) ?? position,
     process,
     type,
-    f: f ?? collector.functionOf(process, type, value),
+    f: f ?? collector.inferFunction(process, type, value),
     key:
       typeof key === 'string' || typeof key === 'number' || JSON.isRawJSON(key) ? collector.keyText(key) : (key ?? ''),
     value,

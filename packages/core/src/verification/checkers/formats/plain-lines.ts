@@ -15,7 +15,7 @@ export function stripHeaderAndFooter(text: string, eventPattern: RegExp, collect
   const headerLines = text.slice(0, start).split('\n').slice(0, -1);
   if (headerLines.some((line) => PART_OF_EVENT.test(line))) return text;
   for (const [i, line] of headerLines.entries())
-    if (line.trim() !== '') collector.leaveOut('lines above the first event', i + 1);
+    if (line.trim() !== '') collector.skipLine('lines above the first event', i + 1);
   const events = text.slice(start).trimEnd();
   const end = findEndOfEvents(events);
   if (end === events.length) return '\n'.repeat(headerLines.length) + events;
@@ -24,7 +24,7 @@ export function stripHeaderAndFooter(text: string, eventPattern: RegExp, collect
     .slice(end + 1)
     .split('\n')
     .entries()) {
-    if (line.trim() !== '') collector.leaveOut('lines below the last event', linesBeforeFooter + i + 1);
+    if (line.trim() !== '') collector.skipLine('lines below the last event', linesBeforeFooter + i + 1);
   }
   return '\n'.repeat(headerLines.length) + events.slice(0, end);
 }

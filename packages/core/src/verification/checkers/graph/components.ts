@@ -5,9 +5,9 @@ export interface Components {
    * The component ID of each node, or -1 if its component has fewer than two plain nodes. Plain nodes exclude the
    * auxiliary junction nodes (see `Digraph`).
    */
-  readonly of: Int32Array;
+  readonly componentOf: Int32Array;
   /** The plain nodes of each component that has at least two of them, in ascending order. */
-  readonly cyclic: readonly (readonly number[])[];
+  readonly cyclicComponents: readonly (readonly number[])[];
 }
 
 /**
@@ -16,13 +16,13 @@ export interface Components {
  * within those components.
  */
 export function findComponents(graph: Digraph, mask: number, enclosingComponents?: Int32Array): Components {
-  const of = new Int32Array(graph.nodes).fill(-1);
-  const discoveryOrder = new Int32Array(graph.nodes).fill(-1);
-  const lowLink = new Int32Array(graph.nodes);
-  const nextEdge = new Int32Array(graph.nodes);
+  const componentOf = new Int32Array(graph.nodeCount).fill(-1);
+  const discoveryOrder = new Int32Array(graph.nodeCount).fill(-1);
+  const lowLink = new Int32Array(graph.nodeCount);
+  const nextEdge = new Int32Array(graph.nodeCount);
   const stack: number[] = [];
   const path: number[] = [];
-  const cyclic: number[][] = [];
+  const cyclicComponents: number[][] = [];
   const isCyclic: boolean[] = [];
   let visitCount = 0;
   const enter = (node: number): void => {
@@ -35,13 +35,13 @@ export function findComponents(graph: Digraph, mask: number, enclosingComponents
     const members: number[] = [];
     for (let node = -1; node !== root; ) {
       node = stack.pop() ?? root;
-      of[node] = isCyclic.length;
+      componentOf[node] = isCyclic.length;
       if (!graph.isJunction(node)) members.push(node);
     }
     isCyclic.push(members.length > 1);
-    if (members.length > 1) cyclic.push(members.sort((a, b) => a - b));
+    if (members.length > 1) cyclicComponents.push(members.sort((a, b) => a - b));
   };
-  for (let start = 0; start < graph.nodes; start++) {
+  for (let start = 0; start < graph.nodeCount; start++) {
     if (discoveryOrder[start] !== -1 || (enclosingComponents?.[start] ?? 0) < 0) continue;
     enter(start);
     for (let node = path.at(-1); node !== undefined; node = path.at(-1)) {
@@ -49,9 +49,13 @@ export function findComponents(graph: Digraph, mask: number, enclosingComponents
       if (edge < graph.firstEdge(node + 1)) {
         nextEdge[node] = edge + 1;
         const target = graph.target(edge);
-        if ((graph.label(edge) & mask) === 0 || (enclosingComponents !== undefined && enclosingComponents[target] !== enclosingComponents[node])) continue;
+        if (
+          (graph.label(edge) & mask) === 0 ||
+          (enclosingComponents !== undefined && enclosingComponents[target] !== enclosingComponents[node])
+        )
+          continue;
         if (discoveryOrder[target] === -1) enter(target);
-        else if (of[target] === -1) lowLink[node] = Math.min(lowLink[node] ?? 0, discoveryOrder[target] ?? 0);
+        else if (componentOf[target] === -1) lowLink[node] = Math.min(lowLink[node] ?? 0, discoveryOrder[target] ?? 0);
         continue;
       }
       path.pop();
@@ -60,8 +64,9 @@ export function findComponents(graph: Digraph, mask: number, enclosingComponents
       if (lowLink[node] === discoveryOrder[node]) popComponent(node);
     }
   }
-  for (let node = 0; node < graph.nodes; node++) if (isCyclic[of[node] ?? -1] !== true) of[node] = -1;
-  return { of, cyclic };
+  for (let node = 0; node < graph.nodeCount; node++)
+    if (isCyclic[componentOf[node] ?? -1] !== true) componentOf[node] = -1;
+  return { componentOf, cyclicComponents };
 }
 
 /**
@@ -69,14 +74,14 @@ export function findComponents(graph: Digraph, mask: number, enclosingComponents
  * cycle. Paths lead from lower to higher levels, which lets a search skip most of the graph.
  */
 export function computeLevels(graph: Digraph, mask: number): Int32Array {
-  const inDegrees = new Int32Array(graph.nodes);
-  for (let edge = 0; edge < graph.edges; edge++) {
+  const inDegrees = new Int32Array(graph.nodeCount);
+  for (let edge = 0; edge < graph.edgeCount; edge++) {
     if ((graph.label(edge) & mask) !== 0) inDegrees[graph.target(edge)] = (inDegrees[graph.target(edge)] ?? 0) + 1;
   }
-  const levels = new Int32Array(graph.nodes).fill(-1);
-  const depth = new Int32Array(graph.nodes);
+  const levels = new Int32Array(graph.nodeCount).fill(-1);
+  const depth = new Int32Array(graph.nodeCount);
   const ready: number[] = [];
-  for (let node = 0; node < graph.nodes; node++) if (inDegrees[node] === 0) ready.push(node);
+  for (let node = 0; node < graph.nodeCount; node++) if (inDegrees[node] === 0) ready.push(node);
   for (let node = ready.pop(); node !== undefined; node = ready.pop()) {
     const level = depth[node] ?? 0;
     levels[node] = level;

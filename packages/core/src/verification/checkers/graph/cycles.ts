@@ -7,7 +7,7 @@ export interface CycleShape {
   /** All other edges have a label in `rest`. */
   readonly rest: number;
   /** No two edges with a label in this mask may be adjacent on the cycle. */
-  readonly apart?: number;
+  readonly nonAdjacentLabels?: number;
 }
 
 /**
@@ -27,14 +27,14 @@ export class CycleSearch {
   constructor(graph: Digraph, maxVisits: number) {
     this.#graph = graph;
     this.#budget = maxVisits;
-    // A search state is a node plus a flag for whether the last edge had a label in `apart`.
-    this.#visitedInSearch = new Int32Array(2 * graph.nodes);
-    this.#parentStates = new Int32Array(2 * graph.nodes);
-    this.#parentEdges = new Int32Array(2 * graph.nodes);
+    // A search state is a node plus a flag for whether the last edge had a label in `nonAdjacentLabels`.
+    this.#visitedInSearch = new Int32Array(2 * graph.nodeCount);
+    this.#parentStates = new Int32Array(2 * graph.nodeCount);
+    this.#parentEdges = new Int32Array(2 * graph.nodeCount);
   }
 
   /** Whether the visit budget sufficed. If false, the search may have missed a cycle or a shorter one. */
-  get exhaustive(): boolean {
+  get isExhaustive(): boolean {
     return this.#budget > 0;
   }
 
@@ -50,16 +50,21 @@ export class CycleSearch {
    * Returns the shortest cycle of the given shape among `members`, which are the plain nodes of one strongly connected
    * component. Returns null if there is none, or if none was found within the visit budget.
    */
-  shortest(members: readonly number[], componentOf: Int32Array, shape: CycleShape, levels: Int32Array | null): Edge[] | null {
+  findShortest(
+    members: readonly number[],
+    componentOf: Int32Array,
+    shape: CycleShape,
+    levels: Int32Array | null,
+  ): Edge[] | null {
     const graph = this.#graph;
     let best: Edge[] | null = null;
-    const isCycleGuaranteed = (shape.start & ~shape.rest) === 0 && shape.apart === undefined;
+    const isCycleGuaranteed = (shape.start & ~shape.rest) === 0 && shape.nonAdjacentLabels === undefined;
     for (const node of members) {
       for (let edge = graph.firstEdge(node); edge < graph.firstEdge(node + 1); edge++) {
         if ((graph.label(edge) & shape.start) === 0 || componentOf[graph.target(edge)] !== componentOf[node]) continue;
         if (best?.length === 2) return best;
         if (this.#budget <= 0 && (best !== null || !isCycleGuaranteed)) return best;
-        const limit: number = best === null ? graph.nodes + 1 : best.length - 1;
+        const limit: number = best === null ? graph.nodeCount + 1 : best.length - 1;
         best = this.#searchFrom(node, edge, componentOf, shape, levels, limit) ?? best;
       }
     }
@@ -71,7 +76,7 @@ export class CycleSearch {
     origin: number,
     edge: number,
     componentOf: Int32Array,
-    { rest, apart = 0 }: CycleShape,
+    { rest, nonAdjacentLabels = 0 }: CycleShape,
     levels: Int32Array | null,
     limit: number,
   ): Edge[] | null {
@@ -84,13 +89,18 @@ export class CycleSearch {
     const search = ++this.#searchId;
     const enter = (node: number, flag: number, from: number, viaEdge: number): number => {
       const state = 2 * node + flag;
-      if (this.#visitedInSearch[state] === search || componentOf[node] !== componentOf[origin] || cannotReachOrigin(node)) return -1;
+      if (
+        this.#visitedInSearch[state] === search ||
+        componentOf[node] !== componentOf[origin] ||
+        cannotReachOrigin(node)
+      )
+        return -1;
       this.#visitedInSearch[state] = search;
       this.#parentStates[state] = from;
       this.#parentEdges[state] = viaEdge;
       return state;
     };
-    const startFlag = (graph.label(edge) & apart) === 0 ? 0 : 1;
+    const startFlag = (graph.label(edge) & nonAdjacentLabels) === 0 ? 0 : 1;
     const first = enter(graph.target(edge), startFlag, -1, edge);
     /** Adds the successor states to `successors`. Returns the edge that closes the cycle at `origin`, or -1. */
     const expand = (state: number, successors: number[]): number => {
@@ -99,7 +109,7 @@ export class CycleSearch {
       this.#budget--;
       for (let outgoingEdge = graph.firstEdge(node); outgoingEdge < graph.firstEdge(node + 1); outgoingEdge++) {
         const label = graph.label(outgoingEdge);
-        const apartFlag = (label & apart) === 0 ? 0 : 1;
+        const apartFlag = (label & nonAdjacentLabels) === 0 ? 0 : 1;
         // Edges that leave the junction at the start of the cycle still belong to its first edge.
         if ((label & rest) === 0 && !(junction && state === first && label === graph.label(edge))) continue;
         if (apartFlag === 1 && flag === 1 && !junction) continue;
@@ -136,7 +146,8 @@ export class CycleSearch {
   #buildCycle(origin: number, edge: number, state: number, closingEdge: number): Edge[] {
     const graph = this.#graph;
     const edges: number[] = [closingEdge];
-    for (let cursor = state; cursor >= 0; cursor = this.#parentStates[cursor] ?? -1) edges.push(this.#parentEdges[cursor] ?? edge);
+    for (let cursor = state; cursor >= 0; cursor = this.#parentStates[cursor] ?? -1)
+      edges.push(this.#parentEdges[cursor] ?? edge);
     edges.reverse();
     const path: Edge[] = [];
     let [from, junctionEntryEdge] = [origin, -1];
@@ -147,7 +158,8 @@ export class CycleSearch {
         continue;
       }
       const [first, second] = graph.evidence(each);
-      const evidence: readonly [number, number] = junctionEntryEdge < 0 ? [first, second] : [graph.evidence(junctionEntryEdge)[0], second];
+      const evidence: readonly [number, number] =
+        junctionEntryEdge < 0 ? [first, second] : [graph.evidence(junctionEntryEdge)[0], second];
       path.push({ from, to, label: graph.label(each), evidence });
       [from, junctionEntryEdge] = [to, -1];
     }

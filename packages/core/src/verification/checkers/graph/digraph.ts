@@ -15,8 +15,8 @@ export interface Edge {
  * number of edges. Junctions do not count towards the length of a cycle.
  */
 export class Digraph {
-  readonly nodes: number;
-  readonly plainNodes: number;
+  readonly nodeCount: number;
+  readonly plainNodeCount: number;
   readonly #offsets: Int32Array;
   readonly #targets: Int32Array;
   readonly #labels: Uint8Array;
@@ -26,21 +26,21 @@ export class Digraph {
   constructor(builder: DigraphBuilder) {
     const { sources, targets, labels, first, second } = builder.columns();
     const edges = sources.length;
-    this.nodes = builder.nodes;
-    this.plainNodes = builder.plainNodes;
-    this.#offsets = new Int32Array(this.nodes + 1);
+    this.nodeCount = builder.nodeCount;
+    this.plainNodeCount = builder.plainNodeCount;
+    this.#offsets = new Int32Array(this.nodeCount + 1);
     for (let edge = 0; edge < edges; edge++) {
       const row = (sources[edge] ?? 0) + 1;
       this.#offsets[row] = (this.#offsets[row] ?? 0) + 1;
     }
-    for (let node = 0; node < this.nodes; node++) {
+    for (let node = 0; node < this.nodeCount; node++) {
       this.#offsets[node + 1] = (this.#offsets[node + 1] ?? 0) + (this.#offsets[node] ?? 0);
     }
     this.#targets = new Int32Array(edges);
     this.#labels = new Uint8Array(edges);
     this.#firstEvidence = new Int32Array(edges);
     this.#secondEvidence = new Int32Array(edges);
-    const nextFreeSlots = this.#offsets.slice(0, this.nodes);
+    const nextFreeSlots = this.#offsets.slice(0, this.nodeCount);
     for (let edge = 0; edge < edges; edge++) {
       const source = sources[edge] ?? 0;
       const slot = nextFreeSlots[source] ?? 0;
@@ -52,12 +52,12 @@ export class Digraph {
     }
   }
 
-  get edges(): number {
+  get edgeCount(): number {
     return this.#targets.length;
   }
 
   isJunction(node: number): boolean {
-    return node >= this.plainNodes;
+    return node >= this.plainNodeCount;
   }
 
   /** Returns the number of the first edge that leaves a node. The others follow, up to `firstEdge(node + 1)`. */
@@ -79,7 +79,7 @@ export class Digraph {
 }
 
 export class DigraphBuilder {
-  readonly plainNodes: number;
+  readonly plainNodeCount: number;
   #nodes: number;
   readonly #sources: number[] = [];
   readonly #targets: number[] = [];
@@ -88,11 +88,11 @@ export class DigraphBuilder {
   readonly #secondEvidence: number[] = [];
 
   constructor(plainNodes: number) {
-    this.plainNodes = plainNodes;
+    this.plainNodeCount = plainNodes;
     this.#nodes = plainNodes;
   }
 
-  get nodes(): number {
+  get nodeCount(): number {
     return this.#nodes;
   }
 

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { TIMEOUT_MS, propertyOptions } from '../recorded.test-support.ts';
+import { propertyOptions, TIMEOUT_MS } from '../recorded.test-support.ts';
 import { computeLevels, findComponents } from './components.ts';
 import { CycleSearch, type CycleShape } from './cycles.ts';
 import { type Digraph, DigraphBuilder, type Edge } from './digraph.ts';
@@ -12,7 +12,10 @@ const PLAIN_NODES = 5;
 const JUNCTIONS = 2;
 
 /** A junction's incoming and outgoing edges share one label, as in all real uses of junctions. */
-function buildGraph(arrows: readonly EdgeTuple[], junctions: readonly (readonly [number[], number[], number])[]): Digraph {
+function buildGraph(
+  arrows: readonly EdgeTuple[],
+  junctions: readonly (readonly [number[], number[], number])[],
+): Digraph {
   const builder = new DigraphBuilder(PLAIN_NODES);
   for (const [from, to, label] of arrows) builder.addEdge(from, to, label);
   for (const [before, after, label] of junctions) {
@@ -34,37 +37,46 @@ const graphs = fc
   })
   .map(({ arrows, junctions }) => {
     const edgesViaJunctions = junctions.flatMap(([before, after, edgeLabel]) =>
-      before.flatMap((from) => after.filter((to) => !before.includes(to)).map((to): EdgeTuple => [from, to, edgeLabel])),
+      before.flatMap((from) =>
+        after.filter((to) => !before.includes(to)).map((to): EdgeTuple => [from, to, edgeLabel]),
+      ),
     );
     const all = [...arrows, ...edgesViaJunctions].filter(([from, to]) => from !== to);
     return { graph: buildGraph(arrows, junctions), arrows: all };
   });
 
 /** Returns the length of the shortest closed walk of this shape, by brute force. */
-function bruteForceShortest(arrows: readonly EdgeTuple[], { start, rest, apart = 0 }: CycleShape): number | null {
+function bruteForceShortest(
+  arrows: readonly EdgeTuple[],
+  { start, rest, nonAdjacentLabels = 0 }: CycleShape,
+): number | null {
   for (let length = 2; length <= 2 * PLAIN_NODES; length++) {
     for (const first of arrows) {
       if ((first[2] & start) === 0) continue;
-      let ends: { at: number; guarded: boolean }[] = [{ at: first[1], guarded: (first[2] & apart) !== 0 }];
+      let ends: { at: number; guarded: boolean }[] = [{ at: first[1], guarded: (first[2] & nonAdjacentLabels) !== 0 }];
       for (let step = 1; step < length; step++) {
         const next = ends.flatMap(({ at, guarded }) =>
           arrows
-            .filter(([from, , edgeLabel]) => from === at && (edgeLabel & rest) !== 0 && !(guarded && (edgeLabel & apart) !== 0))
-            .map(([, to, edgeLabel]) => ({ at: to, guarded: (edgeLabel & apart) !== 0 })),
+            .filter(
+              ([from, , edgeLabel]) =>
+                from === at && (edgeLabel & rest) !== 0 && !(guarded && (edgeLabel & nonAdjacentLabels) !== 0),
+            )
+            .map(([, to, edgeLabel]) => ({ at: to, guarded: (edgeLabel & nonAdjacentLabels) !== 0 })),
         );
         ends = [...new Map(next.map((end) => [`${end.at} ${end.guarded}`, end])).values()];
       }
-      if (ends.some(({ at, guarded }) => at === first[0] && !(guarded && (first[2] & apart) !== 0))) return length;
+      if (ends.some(({ at, guarded }) => at === first[0] && !(guarded && (first[2] & nonAdjacentLabels) !== 0)))
+        return length;
     }
   }
   return null;
 }
 
 function searchShortest(graph: Digraph, shape: CycleShape): Edge[] | null {
-  const { of, cyclic } = findComponents(graph, shape.start | shape.rest);
+  const { componentOf, cyclicComponents } = findComponents(graph, shape.start | shape.rest);
   const search = new CycleSearch(graph, 1_000_000);
-  const all = cyclic.map((members) => search.shortest(members, of, shape, search.levels(shape)));
-  expect(search.exhaustive).toBe(true);
+  const all = cyclicComponents.map((members) => search.findShortest(members, componentOf, shape, search.levels(shape)));
+  expect(search.isExhaustive).toBe(true);
   return all.filter((cycle) => cycle !== null).sort((a, b) => a.length - b.length)[0] ?? null;
 }
 
@@ -73,7 +85,7 @@ describe('cycles', () => {
     ['of one kind of edge', { start: SOLID, rest: SOLID }],
     ['with at least one edge of a kind', { start: DASHED, rest: SOLID | DASHED }],
     ['with exactly one edge of a kind', { start: DOTTED, rest: SOLID | DASHED }],
-    ['with non-adjacent edges of a kind', { start: DOTTED, rest: SOLID | DOTTED, apart: DOTTED }],
+    ['with non-adjacent edges of a kind', { start: DOTTED, rest: SOLID | DOTTED, nonAdjacentLabels: DOTTED }],
   ])(
     'the shortest cycle %s matches brute force',
     (_, shape) => {
@@ -83,9 +95,9 @@ describe('cycles', () => {
           expect(cycle?.length ?? null).toBe(bruteForceShortest(arrows, shape));
           for (const [at, edge] of (cycle ?? []).entries()) {
             expect(edge.to).toBe(cycle?.[(at + 1) % cycle.length]?.from);
-            expect(arrows.some(([from, to, edgeLabel]) => from === edge.from && to === edge.to && edgeLabel === edge.label)).toBe(
-              true,
-            );
+            expect(
+              arrows.some(([from, to, edgeLabel]) => from === edge.from && to === edge.to && edgeLabel === edge.label),
+            ).toBe(true);
           }
         }),
         propertyOptions(1_500),
@@ -107,10 +119,10 @@ describe('cycles', () => {
             }
             return seen;
           };
-          const { cyclic } = findComponents(graph, SOLID | DASHED | DOTTED);
+          const { cyclicComponents } = findComponents(graph, SOLID | DASHED | DOTTED);
           for (let a = 0; a < PLAIN_NODES; a++) {
             for (let b = 0; b < a; b++) {
-              const shareComponent = cyclic.some((members) => members.includes(a) && members.includes(b));
+              const shareComponent = cyclicComponents.some((members) => members.includes(a) && members.includes(b));
               expect(shareComponent).toBe(findReachable(a).has(b) && findReachable(b).has(a));
             }
           }
@@ -142,6 +154,6 @@ describe('cycles', () => {
   test('a path of a million nodes does not overflow the stack', () => {
     const builder = new DigraphBuilder(1_000_000);
     for (let at = 1; at < 1_000_000; at++) builder.addEdge(at - 1, at, SOLID);
-    expect(findComponents(builder.build(), SOLID).cyclic).toEqual([]);
+    expect(findComponents(builder.build(), SOLID).cyclicComponents).toEqual([]);
   });
 });

@@ -98,13 +98,13 @@ export class BestFirst {
   }
 
   #startRound(target: Pending, entries: Configurations): void {
-    this.#rounds.push({ round: this.#search.begin(target, entries), seen: 0, results: 0 });
+    this.#rounds.push({ round: this.#search.startRound(target, entries), seen: 0, results: 0 });
     this.#recordCount += RECORDS_PER_ROUND;
     this.#search.release(target);
   }
 
   #seedRound(roundIndex: number, record: number): void {
-    this.#search.enter(this.#roundAt(roundIndex).round, record);
+    this.#search.seed(this.#roundAt(roundIndex).round, record);
     this.#enqueueNew(roundIndex);
   }
 
@@ -120,7 +120,10 @@ export class BestFirst {
 
   #enqueue(roundIndex: number, records: Configurations, index: number, record: number): void {
     if (records.data[index * records.stride] === SUPERSEDED) return;
-    const priority = Math.max(0, BASE_PRIORITY + roundIndex - this.#firstRoundIndex - EARLY_PENALTY * countPlaced(records, index));
+    const priority = Math.max(
+      0,
+      BASE_PRIORITY + roundIndex - this.#firstRoundIndex - EARLY_PENALTY * countPlaced(records, index),
+    );
     while (this.#queue.length <= priority) this.#queue.push([]);
     this.#queue[priority]?.push(roundIndex, record);
   }
@@ -143,10 +146,11 @@ export class BestFirst {
     const targetRecords = this.#recordCount / 4;
     let from = this.#rounds.length - 1;
     this.#recordCount = countRecords(this.#rounds[from] as TrackedRound);
-    while (from > 1 && this.#recordCount < targetRecords) this.#recordCount += countRecords(this.#rounds[--from] as TrackedRound);
+    while (from > 1 && this.#recordCount < targetRecords)
+      this.#recordCount += countRecords(this.#rounds[--from] as TrackedRound);
     this.#rounds = this.#rounds.slice(from);
     this.#firstRoundIndex += from;
-    this.#search.forgetAllBut(this.#rounds.map(({ round }) => round));
+    this.#search.collectGarbageExcept(this.#rounds.map(({ round }) => round));
     const oldQueue = this.#queue;
     this.#queue = [];
     for (const pairs of oldQueue) {

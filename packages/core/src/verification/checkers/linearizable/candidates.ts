@@ -5,10 +5,10 @@ import type { UnknownKinds } from './unknown-kinds.ts';
  * Placeholder action for an operation that must not be linearized yet, because its effect depends on a pending
  * response.
  */
-export const AWAITED = -1;
+export const UNAVAILABLE = -1;
 
 /**
- * The action (the model's id for an operation) in each slot, or `AWAITED` if there is none. Each operation in
+ * The action (the model's id for an operation) in each slot, or `UNAVAILABLE` if there is none. Each operation in
  * progress occupies one slot.
  */
 export type SlotActions = readonly number[];
@@ -37,9 +37,9 @@ export class Candidates {
     for (const kind of kinds.unclassified) this.kinds.push(kind);
     for (let slot = 0; slot < actions.length; slot++) {
       const action = actions[slot] as number;
-      if (action === AWAITED) continue;
+      if (action === UNAVAILABLE) continue;
       const mustBeTried = slot !== target && (machine.gives(action) === null || !machine.canWait(action));
-      if (mustBeTried && !machine.reads(action)) this.#choose(slot);
+      if (mustBeTried && !machine.isReadOnly(action)) this.#choose(slot);
       if (mustBeTried || slot === target) this.#consume(machine.takes(action), kinds);
     }
     let kindsFollowed = 0;
@@ -50,7 +50,7 @@ export class Candidates {
       }
       for (let slot = 0; slot < actions.length; slot++) {
         const action = actions[slot] as number;
-        if (action === AWAITED || slot === target || this.#lastChosenRound[slot] === this.#round) continue;
+        if (action === UNAVAILABLE || slot === target || this.#lastChosenRound[slot] === this.#round) continue;
         if (!this.#producesConsumedTopic(machine.gives(action))) continue;
         this.#choose(slot);
         const consumedTopics = machine.takes(action);
@@ -78,7 +78,7 @@ export class Candidates {
       while (this.#lastConsumedRound.length <= topic) this.#lastConsumedRound.push(0);
       this.#lastConsumedRound[topic] = this.#round;
       if (kinds.size === 0) continue;
-      for (const kind of kinds.giving(topic)) if (!this.kinds.includes(kind)) this.kinds.push(kind);
+      for (const kind of kinds.producersOf(topic)) if (!this.kinds.includes(kind)) this.kinds.push(kind);
     }
   }
 }

@@ -102,9 +102,17 @@ export function validateCall(
     throw malformed(describePosition(position), `has the unknown f ${JSON.stringify(invoke.f)}: ${supportedFunctions}`);
   }
   if (okEvent !== null && kind.answers && okEvent.value === undefined) {
-    throw malformed(describePosition(position), `completes a ${invoke.f} without a value: write what was answered, or null`);
+    throw malformed(
+      describePosition(position),
+      `completes a ${invoke.f} without a value: write what was answered, or null`,
+    );
   }
-  const call = { f: invoke.f, key: invoke.key, argument: invoke.value, result: okEvent === null ? undefined : okEvent.value };
+  const call = {
+    f: invoke.f,
+    key: invoke.key,
+    argument: invoke.value,
+    result: okEvent === null ? undefined : okEvent.value,
+  };
   const complaint = model.complaint(call);
   if (complaint !== null) throw malformed(describePosition(position), complaint);
 }

@@ -64,7 +64,7 @@ export class Configurations {
    * Sets the mask of slots whose operations are never covered. One record can dominate another only if they agree on
    * which of these slots are placed, so other pairs need not be compared.
    */
-  separate(neverCovered: Int32Array): void {
+  setNeverCovered(neverCovered: Int32Array): void {
     this.#neverCovered = neverCovered;
     if (this.#buckets > 0) this.#rebuildIndex(this.#buckets);
   }
@@ -167,8 +167,8 @@ export class Configurations {
     if (!existingDominates && !incomingDominates) return true;
     const existing = data[offset + USED] as number;
     const incoming = record[USED] as number;
-    if (existingDominates && used.within(existing, incoming)) return false;
-    if (incomingDominates && used.within(incoming, existing)) {
+    if (existingDominates && used.isSubset(existing, incoming)) return false;
+    if (incomingDominates && used.isSubset(incoming, existing)) {
       data[offset] = SUPERSEDED;
       this.#supersededCount++;
     }

@@ -32,7 +32,7 @@ export class AllKeysSearch {
   /** The earliest violation found: its key, and the operation that cannot be linearized. */
   violation: { readonly key: number; readonly operation: number } | null = null;
   /** Keys without a result, and the resource that their searches ran out of. */
-  readonly undecided: { readonly key: number; readonly lacks: 'states' | 'memory' }[] = [];
+  readonly undecided: { readonly key: number; readonly exhausted: 'states' | 'memory' }[] = [];
   /** Number of search states explored. */
   states = 0;
   readonly #history: readonly HistoryEvent[];
@@ -57,9 +57,9 @@ export class AllKeysSearch {
       const zones =
         clusters === null
           ? null
-          : Zones.of(this.#history, this.#columns, events, clusters, initialRegisterValue(model));
+          : Zones.tryCreate(this.#history, this.#columns, events, clusters, initialRegisterValue(model));
       if (zones !== null) {
-        const operation = zones.firstImpossible();
+        const operation = zones.findFirstViolation();
         if (operation >= 0) this.#recordViolation(key, operation);
         continue;
       }
@@ -90,10 +90,10 @@ export class AllKeysSearch {
     let result = search.run(Math.min(passLimit, maxStates), this.#getViolationPosition());
     this.states += search.states - before;
     if (result === null && passLimit < maxStates) return false;
-    if (result?.type === 'invalid') result = history.firstImpossible(result.operation);
+    if (result?.type === 'invalid') result = history.findFirstViolation(result.operation);
     if (result?.type === 'invalid') this.#recordViolation(key, result.operation);
     else if (result?.type !== 'valid') {
-      this.undecided.push({ key, lacks: result === null ? 'states' : 'memory' });
+      this.undecided.push({ key, exhausted: result === null ? 'states' : 'memory' });
       this.#abandoned.push(unfinished);
     }
     return true;

@@ -12,7 +12,8 @@ export function explainViolation(
   model: Model,
   initialValue: unknown,
 ): string {
-  if (isRegister(model)) return explainRegisterViolation(operation, keyOperations, canonical(initialRegisterValue(model)));
+  if (isRegister(model))
+    return explainRegisterViolation(operation, keyOperations, canonical(initialRegisterValue(model)));
   const missing = describeMissingElement(operation, keyOperations, initialValue);
   return missing === null ? explainGenerically(operation) : `${describeWithEvents(operation)}, but ${missing}.`;
 }
@@ -67,7 +68,11 @@ export function explainFailedOperation(operation: Operation): string {
   return `${subject}${formatKeySuffix(operation.key)}, but the answers before that can be explained only if it happened.`;
 }
 
-function explainRegisterViolation(operation: Operation, keyOperations: readonly Operation[], initialValue: string): string {
+function explainRegisterViolation(
+  operation: Operation,
+  keyOperations: readonly Operation[],
+  initialValue: string,
+): string {
   const { key, invokeIndex, completeIndex } = operation;
   const observed = canonical(operation.f === 'cas' ? (operation.value as unknown[])[0] : operation.value);
   const subject = `Process ${clientOf(operation)} ${operation.f === 'cas' ? 'swapped' : 'read'} ${formatValue(observed)}`;
@@ -75,13 +80,17 @@ function explainRegisterViolation(operation: Operation, keyOperations: readonly 
   const writers = keyOperations.filter(
     (other) => other !== operation && other.f !== 'read' && writtenValue(other) === observed,
   );
-  const possibleWriters = writers.filter((other) => other.invokedAt < operation.completedAt && other.outcome !== 'fail');
+  const possibleWriters = writers.filter(
+    (other) => other.invokedAt < operation.completedAt && other.outcome !== 'fail',
+  );
   if (possibleWriters.length === 0 && observed !== initialValue) {
     const failed = writers.some((other) => other.invokedAt < operation.completedAt);
     return `${start}, but ${failed ? 'the only operation to write that had failed' : 'nobody had written that by then'}.`;
   }
   const earlierWrites = keyOperations.filter((other) => other.f !== 'read' && other.completedAt < operation.invokedAt);
-  const latestWrite = earlierWrites.filter((other) => other.outcome === 'ok').sort((a, b) => b.completedAt - a.completedAt)[0];
+  const latestWrite = earlierWrites
+    .filter((other) => other.outcome === 'ok')
+    .sort((a, b) => b.completedAt - a.completedAt)[0];
   if (latestWrite !== undefined && writtenValue(latestWrite) !== observed) {
     const writeDescription = `process ${clientOf(latestWrite)}'s ${latestWrite.f} of ${formatValue(writtenValue(latestWrite))}`;
     const acknowledged = `was acknowledged at event ${latestWrite.completeIndex}, before that began`;
@@ -91,8 +100,13 @@ function explainRegisterViolation(operation: Operation, keyOperations: readonly 
 }
 
 /** Describes an element of the result that no operation can have added, or returns null. */
-function describeMissingElement(operation: Operation, keyOperations: readonly Operation[], initialValue: unknown): string | null {
-  const observedValues = operation.f === 'dequeue' ? [operation.value] : Array.isArray(operation.value) ? operation.value : [];
+function describeMissingElement(
+  operation: Operation,
+  keyOperations: readonly Operation[],
+  initialValue: unknown,
+): string | null {
+  const observedValues =
+    operation.f === 'dequeue' ? [operation.value] : Array.isArray(operation.value) ? operation.value : [];
   if (operation.f !== 'dequeue' && operation.f !== 'read') return null;
   const addedValues = new Set(Array.isArray(initialValue) ? initialValue.map(canonical) : []);
   for (const other of keyOperations) {

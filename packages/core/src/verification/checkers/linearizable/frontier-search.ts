@@ -1,9 +1,9 @@
 import { assert, defined } from '../../../base/assert.ts';
 import type { Call } from '../models/model.ts';
-import { AWAITED, Candidates, type SlotActions } from './candidates.ts';
+import { Candidates, type SlotActions, UNAVAILABLE } from './candidates.ts';
 import { Configurations, PLACED, STATE, SUPERSEDED, TRACE, USED } from './configurations.ts';
 import type { Machine } from './machine.ts';
-import { NO_TRACE, type Trace, type Placement } from './trace.ts';
+import { NO_TRACE, type Placement, type Trace } from './trace.ts';
 import { UnchangedMasks } from './unchanged-masks.ts';
 import { UnknownKinds } from './unknown-kinds.ts';
 import { UsedSets } from './used-sets.ts';
@@ -118,7 +118,7 @@ export class FrontierSearch {
   }
 
   /** Carries over the work counters of an earlier search. */
-  succeed({ states, steps }: FrontierSearch): void {
+  inheritCounters({ states, steps }: FrontierSearch): void {
     this.states = states;
     this.#used.steps = steps;
   }
@@ -139,7 +139,7 @@ export class FrontierSearch {
   /** Starts an operation. It keeps its slot until `release`. */
   open(call: Call, operation = 0, awaited = false): Pending {
     const slot = this.#free.pop() ?? this.#pending.length;
-    const action = awaited ? AWAITED : this.#machine.action(call);
+    const action = awaited ? UNAVAILABLE : this.#machine.action(call);
     const pending = { call, action, slot, operation };
     this.#pending[slot] = pending;
     this.#actions[slot] = action;
@@ -148,7 +148,7 @@ export class FrontierSearch {
   }
 
   /** Supplies the response of an operation that was opened as `awaited`. */
-  answer(pending: Pending, call: Call): void {
+  setResponse(pending: Pending, call: Call): void {
     pending.call = call;
     pending.action = this.#machine.action(call);
     this.#actions[pending.slot] = pending.action;
@@ -159,7 +159,7 @@ export class FrontierSearch {
    */
   changesNothing({ action }: Pending): boolean {
     const { data, stride, count } = this.#frontier;
-    if (!this.#machine.reads(action)) return false;
+    if (!this.#machine.isReadOnly(action)) return false;
     for (let i = 0; i < count; i++) {
       const state = data[i * stride + STATE] as number;
       if (state !== SUPERSEDED && this.#machine.step(state, action) !== state) return false;
@@ -178,7 +178,7 @@ export class FrontierSearch {
 
   /** Records that the operation's outcome will stay unknown. */
   leaveOpen({ call, action, slot, operation }: Pending): void {
-    const reads = action === AWAITED || this.#machine.reads(action);
+    const reads = action === UNAVAILABLE || this.#machine.isReadOnly(action);
     const kind = reads ? -1 : this.unknown(call, operation);
     this.#transform((record) => {
       if (hasBit(record, PLACED, slot)) record[USED] = this.#used.with(record[USED] as number, kind);
@@ -195,20 +195,20 @@ export class FrontierSearch {
   }
 
   /** Undoes one `leaveOpen` when a search backtracks. */
-  recall({ action }: Pending): void {
-    if (action !== AWAITED && !this.#machine.reads(action)) this.#kinds.recall(action);
+  undoLeaveOpen({ action }: Pending): void {
+    if (action !== UNAVAILABLE && !this.#machine.isReadOnly(action)) this.#kinds.undoAdd(action);
   }
 
   release({ slot }: Pending): void {
     this.#pending[slot] = null;
-    this.#actions[slot] = AWAITED;
+    this.#actions[slot] = UNAVAILABLE;
     this.#free.push(slot);
   }
 
   /** Moves the search to another point in the history, given that point's pending operations and frontier. */
-  travel(pending: readonly (Pending | null)[], frontier: Configurations | null): void {
+  seek(pending: readonly (Pending | null)[], frontier: Configurations | null): void {
     this.#pending = [...pending];
-    this.#actions = pending.map((each) => each?.action ?? AWAITED);
+    this.#actions = pending.map((each) => each?.action ?? UNAVAILABLE);
     if (frontier !== null) this.#transform(() => true, frontier);
   }
 
@@ -226,8 +226,8 @@ export class FrontierSearch {
     round.entries = this.#frontier;
     round.seen.clear();
     round.results.clear();
-    this.#unchanged.begin(this.#words);
-    for (let i = 0; i < round.entries.count; i++) this.enter(round, i);
+    this.#unchanged.reset(this.#words);
+    for (let i = 0; i < round.entries.count; i++) this.seed(round, i);
     for (let i = 0; i < round.seen.count; i++) {
       this.expand(round, i);
       if (this.states > last || this.steps > lastStep || this.full || round.seen.count > MAXIMUM_WEIGHT) return false;
@@ -239,7 +239,7 @@ export class FrontierSearch {
 
   /** Whether the search has exceeded its memory limit. */
   get full(): boolean {
-    return this.#machine.weight > MAXIMUM_WEIGHT || this.#trace?.full === true;
+    return this.#machine.approximateSize > MAXIMUM_WEIGHT || this.#trace?.full === true;
   }
 
   /** Reserves slots for this many concurrent operations. Existing rounds cannot be widened later. */
@@ -247,15 +247,15 @@ export class FrontierSearch {
     while (this.#words * 32 < slots) this.#widen();
   }
 
-  /** Begins the search for one return, which `enter` and `expand` continue. Several such searches can coexist. */
-  begin(target: Pending, entries: Configurations): Round {
+  /** Begins the search for one return, which `seed` and `expand` continue. Several such searches can coexist. */
+  startRound(target: Pending, entries: Configurations): Round {
     const round = this.#emptyRound(entries);
     return { ...round, target, pending: [...this.#pending], actions: [...this.#actions] };
   }
 
   #emptyRound(entries: Configurations): Round {
     const [seen, results] = [new Configurations(this.#words), new Configurations(this.#words)];
-    const target = { call: NO_CALL, action: AWAITED, slot: 0, operation: 0 };
+    const target = { call: NO_CALL, action: UNAVAILABLE, slot: 0, operation: 0 };
     const newestUnknown = this.#newestUnknown;
     return { target, pending: [], actions: [], newestUnknown, entries, seen, results, candidates: null };
   }
@@ -263,12 +263,12 @@ export class FrontierSearch {
   #switchRound(round: Round): void {
     if (this.#round === round) return;
     this.#round = round;
-    this.#unchanged.begin(this.#words);
+    this.#unchanged.reset(this.#words);
     if (round.candidates !== null) this.#updateOverwriting();
   }
 
   /** Seeds the round with one configuration from the previous return. */
-  enter(round: Round, index: number): void {
+  seed(round: Round, index: number): void {
     this.#switchRound(round);
     if (round.entries.read(index, this.#successor, this.#words)) this.#visit();
   }
@@ -298,13 +298,13 @@ export class FrontierSearch {
     let mask: Int32Array | null = null;
     for (let slot = 0; slot < actions.length; slot++) {
       const action = actions[slot] as number;
-      if (action === AWAITED || hasBit(this.#overwriting, 0, slot) || this.#machine.reads(action)) continue;
+      if (action === UNAVAILABLE || hasBit(this.#overwriting, 0, slot) || this.#machine.isReadOnly(action)) continue;
       mask ??= new Int32Array(this.#words);
       setBit(mask, 0, slot);
     }
     if (mask === null) return;
-    seen.separate(mask);
-    results.separate(mask);
+    seen.setNeverCovered(mask);
+    results.setNeverCovered(mask);
   }
 
   #updateOverwriting(): void {
@@ -312,7 +312,7 @@ export class FrontierSearch {
     this.#overwriting.fill(0);
     for (let slot = 0; slot < actions.length; slot++) {
       const action = actions[slot] as number;
-      if (action !== AWAITED && this.#machine.overwrites(action)) setBit(this.#overwriting, 0, slot);
+      if (action !== UNAVAILABLE && this.#machine.overwrites(action)) setBit(this.#overwriting, 0, slot);
     }
   }
 
@@ -327,7 +327,7 @@ export class FrontierSearch {
     if (hasBit(successor, PLACED, target)) return this.#finish(successor);
     if (hasBit(successor, PLACED + this.#words, target)) {
       this.#finish(successor);
-      if (this.#machine.reads(this.#round.actions[target] as number)) return;
+      if (this.#machine.isReadOnly(this.#round.actions[target] as number)) return;
     }
     this.#round.seen.add(successor, this.#used);
   }
@@ -448,31 +448,31 @@ export class FrontierSearch {
 
   /** Approximate size of the tables, in small records. */
   get weight(): number {
-    return this.#machine.weight + this.#kinds.size + this.#used.size;
+    return this.#machine.approximateSize + this.#kinds.size + this.#used.size;
   }
 
   /** Whether the tables are large enough to be garbage-collected. */
-  get crowded(): boolean {
+  get needsCollection(): boolean {
     return this.weight > this.#weightLimit;
   }
 
   /** Garbage-collects the tables. `alsoLive` and `alsoPending` are the caller's additional roots. */
-  forget(alsoLive: Iterable<Configurations> = [], alsoPending: Iterable<Pending | null> = []): void {
+  collectGarbage(alsoLive: Iterable<Configurations> = [], alsoPending: Iterable<Pending | null> = []): void {
     const live = new Set([this.#frontier, ...alsoLive]);
     const old = this.#machine;
     this.#machine = old.fresh();
     const { kinds, used, translate } = this.#kinds.settled(live, this.#used, this.#machine);
     for (const set of live) {
-      set.rewrite((state) => old.carry(state, this.#machine), translate);
+      set.rewrite((state) => old.translateState(state, this.#machine), translate);
     }
     used.steps += this.steps;
     [this.#kinds, this.#used] = [kinds, used];
     const pending = new Set(this.#pending);
     for (const each of alsoPending) pending.add(each);
     for (const each of pending) {
-      if (each !== null && each.action !== AWAITED) each.action = this.#machine.action(each.call);
+      if (each !== null && each.action !== UNAVAILABLE) each.action = this.#machine.action(each.call);
     }
-    this.#actions = this.#pending.map((each) => each?.action ?? AWAITED);
+    this.#actions = this.#pending.map((each) => each?.action ?? UNAVAILABLE);
     this.#weightLimit = Math.max(MINIMUM_WEIGHT, GROWTH * this.weight);
   }
 
@@ -480,19 +480,19 @@ export class FrontierSearch {
    * Garbage-collects the tables, but keeps what these unfinished rounds need. The search can then no longer backtrack
    * past the first of them.
    */
-  forgetAllBut(rounds: readonly Round[]): void {
+  collectGarbageExcept(rounds: readonly Round[]): void {
     this.#frontier = defined(rounds[0], 'a search keeps its newest round').entries;
     const pending = new Set<Pending | null>();
     for (const round of rounds) for (const each of round.pending) pending.add(each);
-    this.forget(
+    this.collectGarbage(
       rounds.flatMap(({ seen, results }) => [seen, results]),
       pending,
     );
     for (const round of rounds) {
-      round.actions = round.pending.map((each) => each?.action ?? AWAITED);
+      round.actions = round.pending.map((each) => each?.action ?? UNAVAILABLE);
       round.candidates = null;
     }
-    this.#unchanged.begin(this.#words);
+    this.#unchanged.reset(this.#words);
   }
 
   #widen(): void {

@@ -32,7 +32,9 @@ export class KeyHistory {
   }
 
   #translateToCas(endPosition: number): ReturnType<typeof translateAppendsToCas> {
-    return this.#model === APPEND_LOG ? translateAppendsToCas(this.#history, this.#columns, this.#events, endPosition) : null;
+    return this.#model === APPEND_LOG
+      ? translateAppendsToCas(this.#history, this.#columns, this.#events, endPosition)
+      : null;
   }
 
   /**
@@ -40,7 +42,7 @@ export class KeyHistory {
    * have used later responses and blamed an operation too early, so this method bisects. Returns null if it needs too
    * many configurations.
    */
-  firstImpossible(blamedOperation: number): KeySearchResult | null {
+  findFirstViolation(blamedOperation: number): KeySearchResult | null {
     if (this.#translateToCas(0) === null) return { type: 'invalid', operation: blamedOperation };
     const completedOperations = [...this.#events].filter((event) => event < 0).map((event) => ~event);
     let [lastLegalIndex, firstIllegalIndex] = [-1, completedOperations.length - 1];
@@ -59,7 +61,7 @@ export class KeyHistory {
    * Returns a linearization of everything that returned before the operation `end` did, or an empty array if the search
    * takes too long.
    */
-  orderBefore(end: number): number[] {
+  linearizeBefore(end: number): number[] {
     const trace = new Trace(this.maxStates);
     const endPosition = this.#columns.completedAt[end] as number;
     const search = this.search(endPosition, trace);

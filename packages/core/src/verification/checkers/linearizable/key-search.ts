@@ -31,7 +31,7 @@ export interface SearchOptions {
   /** Needed for `longestOrder`. */
   readonly trace?: Trace | null;
   /** Number of configurations above which the search switches from breadth-first to best-first. */
-  readonly widest?: number;
+  readonly maxBreadth?: number;
   /** Maximum number of records that the best-first search may keep. */
   readonly memory?: number;
 }
@@ -62,9 +62,9 @@ export class KeySearch {
     columns: Columns,
     events: Int32Array,
     model: Model,
-    { call, trace = null, widest = MAX_BREADTH, memory = MAXIMUM_WEIGHT }: SearchOptions = {},
+    { call, trace = null, maxBreadth = MAX_BREADTH, memory = MAXIMUM_WEIGHT }: SearchOptions = {},
   ) {
-    this.#maxBreadth = widest;
+    this.#maxBreadth = maxBreadth;
     this.#maxRecords = memory;
     this.#history = history;
     this.#columns = columns;
@@ -100,7 +100,7 @@ export class KeySearch {
         return { type: 'invalid', operation: this.#lastReturnedOperation };
       } else {
         search.release(pending);
-        if (search.crowded) search.forget();
+        if (search.needsCollection) search.collectGarbage();
       }
     }
     switch (this.#bestFirst.run(maxEffort)) {
@@ -120,14 +120,16 @@ export class KeySearch {
 
   /** Whether the search has already explained all returns before this position. */
   hasExplained(before: number): boolean {
-    return this.#lastReturnedOperation >= 0 && (this.#columns.completedAt[this.#lastReturnedOperation] as number) >= before;
+    return (
+      this.#lastReturnedOperation >= 0 && (this.#columns.completedAt[this.#lastReturnedOperation] as number) >= before
+    );
   }
 
   /** Restarts with a higher breadth-first limit, so that fewer unfinished rounds have to be evicted. */
   #restart(): void {
     const earlier = this.#search;
     this.#search = new FrontierSearch(createMachine(this.#model), this.#trace);
-    this.#search.succeed(earlier);
+    this.#search.inheritCounters(earlier);
     this.#maxBreadth = Math.max(this.#maxBreadth, 1) * BREADTH_GROWTH;
     this.#openOperations.clear();
     this.#eventsRead = 0;

@@ -12,12 +12,12 @@ import { ValueTable } from './value-table.ts';
 export interface Machine {
   readonly initial: number;
   /** Approximate size of its tables, in units of a small record. A search rebuilds them when they grow too large. */
-  readonly weight: number;
+  readonly approximateSize: number;
   action(call: Call): number;
   /** Returns the next state, or -1 if the action is impossible. */
   step(state: number, action: number): number;
   /** Whether the action never changes a state. */
-  reads(action: number): boolean;
+  isReadOnly(action: number): boolean;
   overwrites(action: number): boolean;
   /** Returns the topics that the action produces, or null if they are unknown. */
   gives(action: number): readonly number[] | null;
@@ -26,7 +26,7 @@ export interface Machine {
   /** Returns another machine for the same model, with empty tables. */
   fresh(): Machine;
   /** Translates a state id of this machine to the id in another one. */
-  carry(state: number, other: Machine): number;
+  translateState(state: number, other: Machine): number;
 }
 
 export function createMachine(model: Model): Machine {
@@ -61,8 +61,13 @@ class InternedMachine implements Machine {
     this.initial = this.#stateId(model.initial());
   }
 
-  get weight(): number {
-    return this.#states.length + this.#calls.length + this.#stepCache.size + Math.floor(this.#stringLength / UNITS_PER_RECORD);
+  get approximateSize(): number {
+    return (
+      this.#states.length +
+      this.#calls.length +
+      this.#stepCache.size +
+      Math.floor(this.#stringLength / UNITS_PER_RECORD)
+    );
   }
 
   action(call: Call): number {
@@ -75,8 +80,8 @@ class InternedMachine implements Machine {
     this.#actionIds.set(key, action);
     this.#calls.push(call);
     this.#stringLength += key.length;
-    this.#producedTopics.push(this.#model.gives?.(call)?.map((topic) => this.#topics.id(topic)) ?? null);
-    this.#consumedTopics.push((this.#model.takes?.(call) ?? []).map((topic) => this.#topics.id(topic)));
+    this.#producedTopics.push(this.#model.gives?.(call)?.map((topic) => this.#topics.intern(topic)) ?? null);
+    this.#consumedTopics.push((this.#model.takes?.(call) ?? []).map((topic) => this.#topics.intern(topic)));
     return action;
   }
 
@@ -90,7 +95,7 @@ class InternedMachine implements Machine {
     return id;
   }
 
-  reads(action: number): boolean {
+  isReadOnly(action: number): boolean {
     return this.#model.functions[this.#call(action).f]?.reads === true;
   }
 
@@ -114,7 +119,7 @@ class InternedMachine implements Machine {
     return new InternedMachine(this.#model);
   }
 
-  carry(state: number, other: Machine): number {
+  translateState(state: number, other: Machine): number {
     assert(other instanceof InternedMachine && other.#model === this.#model, 'a state stays within its model');
     return other.#stateId(this.#states[state]);
   }

@@ -9,9 +9,9 @@ import { type FrontierSearch, type Pending, STEPS_PER_STATE } from './frontier-s
 interface CompletionRecord {
   readonly type: 'complete' | 'refuse' | 'leaveOpen';
   readonly pending: Pending;
-  /** The pending operations just before this completion. `before` is the search frontier at that time. */
+  /** The pending operations just before this completion. `frontierBefore` is the search frontier at that time. */
   readonly inProgress: readonly (Pending | null)[];
-  before: Configurations;
+  frontierBefore: Configurations;
 }
 
 export type StreamState = 'possible' | 'impossible' | 'gaveUp';
@@ -66,13 +66,19 @@ export class ObjectStream {
 
   /** Number of configurations that are kept, as a measure of memory. */
   get kept(): number {
-    return this.#completions.reduce((sum, completion) => sum + completion.before.count, this.#search.frontier.count);
+    return this.#completions.reduce(
+      (sum, completion) => sum + completion.frontierBefore.count,
+      this.#search.frontier.count,
+    );
   }
 
   /** Starts an operation. `hasResult` means that its response reveals what it did. */
   invoke(call: Call, hasResult: boolean, isReadOnly: boolean): Pending {
     if (this.#gaveUp) return { call, action: 0, slot: 0, operation: 0 };
-    this.#stepLimit = Math.min(this.#stepLimit + this.#maxStates, this.#search.steps + this.#maxStates * STEPS_PER_STATE);
+    this.#stepLimit = Math.min(
+      this.#stepLimit + this.#maxStates,
+      this.#search.steps + this.#maxStates * STEPS_PER_STATE,
+    );
     const pending = this.#search.open(call, 0, hasResult && isReadOnly);
     if (hasResult) this.#awaitingResponse.set(pending, this.#firstIndex + this.#completions.length);
     return pending;
@@ -84,7 +90,7 @@ export class ObjectStream {
     const startIndex = this.#awaitingResponse.get(pending);
     this.#awaitingResponse.delete(pending);
     if (startIndex !== undefined && !this.#gaveUp) {
-      this.#search.answer(pending, completedCall);
+      this.#search.setResponse(pending, completedCall);
       const canSkipReplay = !this.#isAwaitingLater(startIndex) && this.#search.changesNothing(pending);
       if (!canSkipReplay && !this.#replay(startIndex - this.#firstIndex)) {
         this.#gaveUp = true;
@@ -110,7 +116,7 @@ export class ObjectStream {
     if (this.state !== 'possible') return;
     if (this.#awaitingResponse.size > 0) {
       const { frontier, pending: inProgress } = this.#search;
-      this.#completions.push({ type, pending, inProgress: [...inProgress], before: frontier.copy() });
+      this.#completions.push({ type, pending, inProgress: [...inProgress], frontierBefore: frontier.copy() });
     }
     if (!this.#apply(type, pending)) this.#gaveUp = true;
     if (this.state !== 'possible') return;
@@ -145,14 +151,15 @@ export class ObjectStream {
   #replay(from: number): boolean {
     const { pending } = this.#search;
     const toReplay = this.#completions.slice(from);
-    for (const completion of toReplay) if (completion.type === 'leaveOpen') this.#search.recall(completion.pending);
+    for (const completion of toReplay)
+      if (completion.type === 'leaveOpen') this.#search.undoLeaveOpen(completion.pending);
     for (const [i, completion] of toReplay.entries()) {
-      this.#search.travel(completion.inProgress, i === 0 ? completion.before : null);
-      if (i > 0) completion.before = this.#search.frontier.copy();
+      this.#search.seek(completion.inProgress, i === 0 ? completion.frontierBefore : null);
+      if (i > 0) completion.frontierBefore = this.#search.frontier.copy();
       if (!this.#apply(completion.type, completion.pending)) return false;
       if (this.#search.impossible) return true;
     }
-    this.#search.travel(pending, null);
+    this.#search.seek(pending, null);
     return true;
   }
 
@@ -164,11 +171,12 @@ export class ObjectStream {
       this.#completions = this.#completions.slice(discardableCount);
       this.#firstIndex = oldest;
     }
-    if (this.#search.crowded) {
-      const sets = this.#completions.map((completion) => completion.before);
-      this.#search.forget(sets, this.#livePending());
+    if (this.#search.needsCollection) {
+      const sets = this.#completions.map((completion) => completion.frontierBefore);
+      this.#search.collectGarbage(sets, this.#livePending());
     }
-    const [expiredOperation] = this.#firstIndex + this.#completions.length - oldest > this.#maxCompletions ? this.#awaitingResponse.keys() : [];
+    const [expiredOperation] =
+      this.#firstIndex + this.#completions.length - oldest > this.#maxCompletions ? this.#awaitingResponse.keys() : [];
     if (expiredOperation === undefined) return;
     this.leaveOpen(expiredOperation);
     this.#ignoredOperations.add(expiredOperation);

@@ -27,7 +27,7 @@ export class RegisterMachine implements Machine {
     this.initial = this.#valueId(initialValue);
   }
 
-  get weight(): number {
+  get approximateSize(): number {
     return this.#values.length + this.#expectedValues.length;
   }
 
@@ -54,7 +54,7 @@ export class RegisterMachine implements Machine {
     return written < 0 ? state : written;
   }
 
-  reads(action: number): boolean {
+  isReadOnly(action: number): boolean {
     const written = this.#writtenValues[action] as number;
     return written < 0 || written === this.#expectedValues[action];
   }
@@ -79,13 +79,13 @@ export class RegisterMachine implements Machine {
     return new RegisterMachine(this.#initialValue);
   }
 
-  carry(state: number, other: Machine): number {
+  translateState(state: number, other: Machine): number {
     assert(other instanceof RegisterMachine, 'a state stays within its model');
     return other.#valueId(this.#values[state]);
   }
 
   #valueId(value: unknown): number {
-    const id = this.#table.id(value);
+    const id = this.#table.intern(value);
     if (id === this.#values.length) {
       assert(id < MAX_VALUES, 'a search has a bounded number of values');
       this.#values.push(value);

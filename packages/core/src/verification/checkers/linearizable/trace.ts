@@ -8,7 +8,7 @@ interface TraceNode {
    * `placed`: the operation comes next. `unchanged`: it would have changed nothing here. `hidden`: the operation placed
    * just before this node would have overwritten it.
    */
-  readonly way: Placement;
+  readonly placement: Placement;
 }
 
 export const NO_TRACE = -1;
@@ -29,8 +29,8 @@ export class Trace {
     return this.#nodes.length > this.#limit;
   }
 
-  add(parent: number, operation: number, way: Placement): number {
-    this.#nodes.push({ parent, operation, way });
+  add(parent: number, operation: number, placement: Placement): number {
+    this.#nodes.push({ parent, operation, placement });
     return this.#nodes.length - 1;
   }
 
@@ -39,15 +39,15 @@ export class Trace {
     const path: TraceNode[] = [];
     for (let node = this.#nodes[last]; node !== undefined; node = this.#nodes[node.parent]) path.push(node);
     path.reverse();
-    const placed = new Set(path.filter((node) => node.way === 'placed').map((node) => node.operation));
+    const placed = new Set(path.filter((node) => node.placement === 'placed').map((node) => node.operation));
     const order: number[] = [];
-    for (const { operation, way } of path) {
-      if (way === 'placed') {
+    for (const { operation, placement } of path) {
+      if (placement === 'placed') {
         order.push(operation);
       } else if (!placed.has(operation)) {
         // Any point at which the operation was covered is legal, so use the first.
         placed.add(operation);
-        if (way === 'unchanged') order.push(operation);
+        if (placement === 'unchanged') order.push(operation);
         else order.splice(-1, 0, operation);
       }
     }

@@ -1,4 +1,4 @@
-import { AWAITED, type SlotActions } from './candidates.ts';
+import { type SlotActions, UNAVAILABLE } from './candidates.ts';
 import type { Machine } from './machine.ts';
 
 /**
@@ -12,7 +12,7 @@ export class UnchangedMasks {
   #wordsPerMask = 1;
 
   /** Clears the cache. Call this whenever the operations in progress have changed. */
-  begin(words: number): void {
+  reset(words: number): void {
     this.#wordsPerMask = words;
     this.#generation = (this.#generation + 1) | 0;
   }
@@ -26,7 +26,7 @@ export class UnchangedMasks {
     this.masks.fill(0, offset, offset + this.#wordsPerMask);
     for (let slot = 0; slot < actions.length; slot++) {
       const action = actions[slot] as number;
-      if (action === AWAITED || !machine.reads(action) || machine.step(state, action) !== state) continue;
+      if (action === UNAVAILABLE || !machine.isReadOnly(action) || machine.step(state, action) !== state) continue;
       const word = offset + (slot >>> 5);
       this.masks[word] = (this.masks[word] as number) | (1 << (slot & 31));
     }

@@ -48,7 +48,7 @@ export class UnknownKinds {
   }
 
   /** Undoes one `add`. */
-  recall(action: number): void {
+  undoAdd(action: number): void {
     this.kind(defined(this.#kindByAction.get(action), 'what is recalled was added')).operations.pop();
   }
 
@@ -89,12 +89,12 @@ export class UnknownKinds {
         if ((remaining[kind] as number) > 0) remaining[kind] = (remaining[kind] as number) - 1;
         else translatedKinds.push(newKindIds[kind] as number);
       }
-      return newUsedSets.id(translatedKinds.sort((a, b) => a - b));
+      return newUsedSets.intern(translatedKinds.sort((a, b) => a - b));
     };
     return { kinds, used: newUsedSets, translate };
   }
 
-  giving(topic: number): readonly number[] {
+  producersOf(topic: number): readonly number[] {
     return this.#byTopic.get(topic) ?? [];
   }
 

@@ -31,13 +31,15 @@ export class UsedSets {
     const kinds = this.kinds(set);
     this.steps += STEPS_PER_KEY_ENTRY * kinds.length;
     const insertionIndex = kinds.findIndex((other) => other > kind);
-    const id = this.id(insertionIndex < 0 ? [...kinds, kind] : [...kinds.slice(0, insertionIndex), kind, ...kinds.slice(insertionIndex)]);
+    const id = this.intern(
+      insertionIndex < 0 ? [...kinds, kind] : [...kinds.slice(0, insertionIndex), kind, ...kinds.slice(insertionIndex)],
+    );
     this.#additionCache.set(key, id);
     return id;
   }
 
   /** Returns the id of a set, given as sorted kinds. */
-  id(kinds: readonly number[]): number {
+  intern(kinds: readonly number[]): number {
     const key = kinds.join();
     const cachedId = this.#ids.get(key);
     if (cachedId !== undefined) return cachedId;
@@ -56,7 +58,7 @@ export class UsedSets {
   }
 
   /** Whether multiset `a` is a subset of `b`. */
-  within(a: number, b: number): boolean {
+  isSubset(a: number, b: number): boolean {
     if (a === b || a === 0) return true;
     if (b === 0) return false;
     const [small, large] = [this.kinds(a), this.kinds(b)];

@@ -10,7 +10,7 @@ export class ValueTable {
     return this.#size;
   }
 
-  id(input: unknown): number {
+  intern(input: unknown): number {
     const value = toStoredValue(input);
     if (typeof value === 'object' && value !== null) return this.#intern(this.#objectIds, stringifyCanonical(value));
     return this.#intern(this.#primitiveIds, value);

@@ -42,7 +42,7 @@ export class Zones {
    * Returns null unless all operations are reads, or writes of distinct values. `clusterOf` is a scratch buffer with an
    * entry for every operation of the history. Keys can reuse it sequentially.
    */
-  static of(
+  static tryCreate(
     history: readonly HistoryEvent[],
     columns: Columns,
     events: Int32Array,
@@ -51,14 +51,14 @@ export class Zones {
   ): Zones | null {
     const { invokedAt, completedAt, outcome } = columns;
     const values = new ValueTable();
-    values.id(first);
+    values.intern(first);
     const isWritten = new Uint8Array(events.length + 1);
     isWritten[0] = 1;
     for (const operation of events) {
       if (operation < 0 || outcome[operation] === FAIL) continue;
       const invoke = history[invokedAt[operation] as number] as HistoryEvent;
       if (invoke.f === 'write') {
-        const cluster = values.id(invoke.value);
+        const cluster = values.intern(invoke.value);
         if (isWritten[cluster] === 1) return null;
         isWritten[cluster] = 1;
         clusterOf[operation] = 2 * cluster + 1;
@@ -66,7 +66,7 @@ export class Zones {
         return null;
       } else if (outcome[operation] === OK) {
         const ok = history[completedAt[operation] as number] as HistoryEvent;
-        clusterOf[operation] = 2 * values.id(ok.value);
+        clusterOf[operation] = 2 * values.intern(ok.value);
       } else {
         clusterOf[operation] = NONE;
       }
@@ -75,7 +75,7 @@ export class Zones {
   }
 
   /** Returns the first operation whose return cannot be explained, or -1. */
-  firstImpossible(): number {
+  findFirstViolation(): number {
     const { length } = this.#events;
     if (this.#isLegalPrefix(length)) return -1;
     // If a prefix is not linearizable, no longer prefix is, so binary search finds the first violation.

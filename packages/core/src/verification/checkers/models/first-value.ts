@@ -39,7 +39,9 @@ export function firstValuesSeen(history: readonly HistoryEvent[]): ReadonlyMap<s
   }
   for (const [key, operations] of byKey) {
     const changes = operations.filter(({ f }) => !READ_FUNCTIONS.has(f));
-    const observations = operations.filter(({ f, outcome }) => outcome === 'ok' && (READ_FUNCTIONS.has(f) || f === 'cas'));
+    const observations = operations.filter(
+      ({ f, outcome }) => outcome === 'ok' && (READ_FUNCTIONS.has(f) || f === 'cas'),
+    );
     // A cas of unknown outcome can have written only if the key held its expected value, which another response would
     // reveal.
     const certainChanges = changes.filter(({ f, outcome }) => f !== 'cas' || outcome === 'ok');
@@ -117,7 +119,9 @@ export function describeAssumption(
 function withInitialValue(model: Model, value: unknown): Model {
   if (isRegister(model)) return registerWith(model, value);
   if (model.holding === undefined)
-    throw invalidFirstValueError(`the model ${model.name} has no first value: implement its method holding, or leave the value out`);
+    throw invalidFirstValueError(
+      `the model ${model.name} has no first value: implement its method holding, or leave the value out`,
+    );
   if (model.holding(value) === IMPOSSIBLE)
     throw invalidFirstValueError(
       `${canonical(value)} is not a valid first value for the model ${model.name}: give what a read of it returns`,

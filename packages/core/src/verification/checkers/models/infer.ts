@@ -37,7 +37,9 @@ export function inModelWords(history: readonly HistoryEvent[]): readonly History
 /** Whether `f` is an alias of one of the model's functions. */
 export function isAlias(f: string, model: Model): boolean {
   const modelFunction = FUNCTION_ALIASES.get(f);
-  return modelFunction !== undefined && !Object.hasOwn(model.functions, f) && Object.hasOwn(model.functions, modelFunction);
+  return (
+    modelFunction !== undefined && !Object.hasOwn(model.functions, f) && Object.hasOwn(model.functions, modelFunction)
+  );
 }
 
 /**
@@ -106,7 +108,7 @@ export class ModelInference {
   }
 
   /** The inferred model if no later event can change it, or else null. */
-  get certain(): Model | null {
+  get finalModel(): Model | null {
     if (!this.#candidates.includes(CAS_REGISTER)) {
       if (!this.#isAmbiguous) return this.model;
       if (this.#addsNonIntegers || this.#readsLists || this.#readsIntegers) return this.model;

@@ -11,7 +11,11 @@ const INITIAL_VALUES = new WeakMap<Model, unknown>();
 export const REGISTER: Model<string> = createRegisterModel('register', { read: READS, write: MUTATES });
 
 /** A register with compare-and-set: `cas [old, new]` happens only if the value is `old`. */
-export const CAS_REGISTER: Model<string> = createRegisterModel('cas-register', { read: READS, write: MUTATES, cas: MUTATES });
+export const CAS_REGISTER: Model<string> = createRegisterModel('cas-register', {
+  read: READS,
+  write: MUTATES,
+  cas: MUTATES,
+});
 
 export function isRegister(model: Model): boolean {
   return INITIAL_VALUES.has(model);

@@ -22,7 +22,7 @@ export const SET: Model<State> = {
   holding(value: unknown): State | Impossible {
     if (value !== null && !Array.isArray(value)) return IMPOSSIBLE;
     const sets = new SharedSets();
-    return { sets, set: sets.of(toElements(value)), answered: new WeakMap() };
+    return { sets, set: sets.fromElements(toElements(value)), answered: new WeakMap() };
   },
   identity: (state) => state.set,
   step(state: State, call: Call): State | Impossible {
@@ -50,7 +50,7 @@ function toSharedSet({ sets, answered }: State, result: unknown): SharedSet {
   if (!Array.isArray(result)) return sets.empty;
   const cachedSet = answered.get(result);
   if (cachedSet !== undefined) return cachedSet;
-  const set = sets.of(toElements(result));
+  const set = sets.fromElements(toElements(result));
   answered.set(result, set);
   return set;
 }

@@ -39,7 +39,7 @@ export class SharedSets {
     return this.#insert(root, number);
   }
 
-  of(elements: Iterable<string>): SharedSet {
+  fromElements(elements: Iterable<string>): SharedSet {
     let set = this.empty;
     for (const element of elements) set = this.with(set, element);
     return set;
@@ -48,7 +48,8 @@ export class SharedSets {
   #insert(set: SharedSet, number: number): SharedSet {
     if (set.height === 0) return this.#internLeaf(set.mask | (1 << number));
     const half = LEAF_SIZE * 2 ** (set.height - 1);
-    if (number < half) return this.#internPair(this.#insert(set.lower ?? this.#emptyHalf(set), number), set.upper, set.height);
+    if (number < half)
+      return this.#internPair(this.#insert(set.lower ?? this.#emptyHalf(set), number), set.upper, set.height);
     return this.#internPair(set.lower, this.#insert(set.upper ?? this.#emptyHalf(set), number - half), set.height);
   }
 

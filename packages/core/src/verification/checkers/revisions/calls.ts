@@ -10,7 +10,7 @@ export interface Call {
   /** The response, or null if the outcome is unknown. */
   readonly answered: KvAnswered | null;
   /** Whether the response shows that the operation created its revision rather than only observing it. */
-  readonly wrote: boolean;
+  readonly didWrite: boolean;
   /** Whether the request contains a put or a delete. */
   readonly mayWrite: boolean;
 }
@@ -24,7 +24,7 @@ export function toCalls(history: readonly HistoryEvent[], operations: readonly O
     const asked = { ...(history[invokedAt]?.value as object), f } as KvAsked;
     const answered = outcome === 'ok' ? (history[completedAt]?.value as KvAnswered) : null;
     const wrote = answered !== null && didWrite(asked, answered);
-    calls.push({ operation, asked, name: canonical(asked), answered, wrote, mayWrite: mayWrite(asked) });
+    calls.push({ operation, asked, name: canonical(asked), answered, didWrite: wrote, mayWrite: mayWrite(asked) });
   }
   return calls;
 }

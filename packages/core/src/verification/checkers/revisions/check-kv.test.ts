@@ -192,7 +192,9 @@ test('KvState predicts the response of the real store to any request (V1)', () =
       for (const asked of requests) {
         const expected = state.apply(asked);
         const answered = store.execute(asked);
-        expect(matches(answered, expected.answer), JSON.stringify({ asked, answered, right: expected.answer })).toBe(true);
+        expect(matches(answered, expected.answer), JSON.stringify({ asked, answered, right: expected.answer })).toBe(
+          true,
+        );
         expect(answered.revision).toBe(expected.answer.revision);
         state = expected.state;
       }

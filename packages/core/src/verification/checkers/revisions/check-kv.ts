@@ -120,7 +120,9 @@ function findShortestViolation(
   const result = replayPrefix(illegalLength);
   assert(last !== undefined && result.type === 'invalid', 'only a return can make a history impossible');
   return {
-    reason: isShortestProven ? null : 'the search of a shorter prefix was cut short, so there may be an earlier violation',
+    reason: isShortestProven
+      ? null
+      : 'the search of a shorter prefix was cut short, so there may be an earlier violation',
     violation: {
       prefixLength: illegalLength,
       operation: last.operation,

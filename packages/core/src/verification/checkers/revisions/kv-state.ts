@@ -73,7 +73,12 @@ class Execution {
   readonly #revision: number;
   readonly #keysAtRevision: (revision: number) => Keys;
 
-  constructor(keys: Map<string, Version>, previous: Keys, revision: number, keysAtRevision: (revision: number) => Keys) {
+  constructor(
+    keys: Map<string, Version>,
+    previous: Keys,
+    revision: number,
+    keysAtRevision: (revision: number) => Keys,
+  ) {
     this.#keys = keys;
     this.#previous = previous;
     this.#revision = revision;
@@ -107,7 +112,10 @@ class Execution {
     const matchingVersions = versionsInRange(readsCurrent ? this.#keys : this.#keysAtRevision(revision), key, end);
     if (countOnly === true) return { kvs: [], count: matchingVersions.length };
     const limitedVersions = limit === undefined || limit <= 0 ? matchingVersions : matchingVersions.slice(0, limit);
-    return { kvs: keysOnly === true ? limitedVersions.map(withoutValue) : limitedVersions, count: matchingVersions.length };
+    return {
+      kvs: keysOnly === true ? limitedVersions.map(withoutValue) : limitedVersions,
+      count: matchingVersions.length,
+    };
   }
 
   #deleteRange({ key, end }: DeleteRangeRequest): KvAnswered {
@@ -177,9 +185,7 @@ export function matches(actual: KvAnswered, expected: KvAnswered): boolean {
   for (const name of ['revision', 'count', 'deleted', 'succeeded'] as const) {
     if (actual[name] !== undefined && expected[name] !== undefined && actual[name] !== expected[name]) return false;
   }
-  return (
-    listsMatch(actual.kvs, expected.kvs, keyMatches) && listsMatch(actual.responses, expected.responses, matches)
-  );
+  return listsMatch(actual.kvs, expected.kvs, keyMatches) && listsMatch(actual.responses, expected.responses, matches);
 }
 
 export function keyMatches(actual: KeySeen, expected: KeySeen): boolean {

@@ -109,9 +109,9 @@ export class Replay {
     const revision = call.answered?.revision ?? 0;
     this.#lastRevision = Math.max(this.#lastRevision, revision);
     this.#collectChanges(call.answered ?? {});
-    const minRevision = this.#firstRevision + (call.wrote ? 1 : 0);
+    const minRevision = this.#firstRevision + (call.didWrite ? 1 : 0);
     if (revision < minRevision) return `the revisions of this store begin with ${this.#firstRevision}`;
-    if (!call.wrote) {
+    if (!call.didWrite) {
       addTo(this.#readers, revision, call);
       return null;
     }
@@ -197,8 +197,8 @@ export class Replay {
   }
 }
 
-function getSortKey({ answered, wrote }: Call): number {
-  return 2 * (answered?.revision ?? 0) + (wrote ? 0 : 1);
+function getSortKey({ answered, didWrite }: Call): number {
+  return 2 * (answered?.revision ?? 0) + (didWrite ? 0 : 1);
 }
 
 /** A serializable read may be stale. */

@@ -194,7 +194,8 @@ export class ToldRevisions {
     for (const change of changes) {
       const { revision } = change;
       if (revision <= previousRevision || revision < last || revision > through) {
-        const explanation = revision <= previousRevision ? `, although the watch goes on after ${previousRevision}` : ` after ${last}`;
+        const explanation =
+          revision <= previousRevision ? `, although the watch goes on after ${previousRevision}` : ` after ${last}`;
         this.#onViolation('Watch', `${member} tells a watch of revision ${revision}${explanation}`);
       }
       last = revision;

@@ -58,9 +58,13 @@ export function checkSequential(
   const emptySearchResult = { states: 0, order: null };
   const reason = whyInconclusive(operations);
   if (reason !== null) return { ...buildVerdict<SequentialViolation>([], reason), ...emptySearchResult };
-  const thinAirStep = program.thinAir[0];
+  const thinAirStep = program.thinAirSteps[0];
   if (thinAirStep !== undefined) {
-    const violation = { longestOrder: [], stuck: [thinAirStep.operation], sentence: describeThinAirRead(thinAirStep.operation) };
+    const violation = {
+      longestOrder: [],
+      stuck: [thinAirStep.operation],
+      sentence: describeThinAirRead(thinAirStep.operation),
+    };
     return { ...buildVerdict([violation], null), ...emptySearchResult };
   }
   const search = new SequentialSearch(program, maxStates);

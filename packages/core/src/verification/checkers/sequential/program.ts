@@ -1,5 +1,5 @@
 import { defined } from '../../../base/assert.ts';
-import { checkRegisterOperation, toMapKey, type RecordedOperation } from '../recorded.ts';
+import { checkRegisterOperation, type RecordedOperation, toMapKey } from '../recorded.ts';
 
 /** One operation. Keys and key-value pairs are interned as numbers. */
 export interface Step {
@@ -22,17 +22,17 @@ export interface OptionalStep {
 /** A history split into each process's program order, as input for the sequential search. */
 export class Program {
   readonly processes: Step[][] = [];
-  readonly optional: OptionalStep[] = [];
+  readonly optionalSteps: OptionalStep[] = [];
   /** For each key, the id of its initial value, null. */
   readonly initial: number[] = [];
   /**
    * For each key-value pair: how many mandatory operations observe it, and how many operations of any kind write it.
    */
-  readonly observers: number[] = [];
-  readonly writers: number[] = [];
+  readonly observerCounts: number[] = [];
+  readonly writerCounts: number[] = [];
   readonly values: unknown[] = [];
   /** Reads and cas operations that saw a value that no operation wrote. */
-  readonly thinAir: Step[];
+  readonly thinAirSteps: Step[];
   readonly #keys = new Map<string, number>();
   readonly #valueIds: Map<unknown, number>[] = [];
   readonly #processes = new Map<number, number>();
@@ -40,14 +40,14 @@ export class Program {
   constructor(operations: readonly RecordedOperation[]) {
     for (const operation of operations) this.#add(operation);
     this.#dropUnobservable();
-    for (const { step } of this.optional) this.#increment(this.writers, step.leaves);
+    for (const { step } of this.optionalSteps) this.#increment(this.writerCounts, step.leaves);
     const steps = this.processes.flat();
     for (const step of steps) {
-      this.#increment(this.writers, step.leaves);
-      this.#increment(this.observers, step.sees);
+      this.#increment(this.writerCounts, step.leaves);
+      this.#increment(this.observerCounts, step.sees);
     }
-    this.thinAir = steps.filter(({ key, sees }) => {
-      return sees !== null && sees !== this.initial[key] && (this.writers[sees] ?? 0) === 0;
+    this.thinAirSteps = steps.filter(({ key, sees }) => {
+      return sees !== null && sees !== this.initial[key] && (this.writerCounts[sees] ?? 0) === 0;
     });
   }
 
@@ -63,18 +63,18 @@ export class Program {
     const steps = defined(this.processes[index], 'the process is known');
     const step = { operation, key, sees, leaves };
     if (outcome === 'ok') steps.push(step);
-    else this.optional.push({ step, process: index, after: steps.length });
+    else this.optionalSteps.push({ step, process: index, after: steps.length });
   }
 
   /** Removes optional steps whose value nobody read, because they cannot help to explain the history. */
   #dropUnobservable(): void {
-    for (let previousCount = -1; previousCount !== this.optional.length; ) {
-      previousCount = this.optional.length;
+    for (let previousCount = -1; previousCount !== this.optionalSteps.length; ) {
+      previousCount = this.optionalSteps.length;
       const observedValues = new Set(
-        [...this.processes.flat(), ...this.optional.map(({ step }) => step)].map(({ sees }) => sees),
+        [...this.processes.flat(), ...this.optionalSteps.map(({ step }) => step)].map(({ sees }) => sees),
       );
-      const observableSteps = this.optional.filter(({ step }) => observedValues.has(step.leaves));
-      this.optional.splice(0, previousCount, ...observableSteps);
+      const observableSteps = this.optionalSteps.filter(({ step }) => observedValues.has(step.leaves));
+      this.optionalSteps.splice(0, previousCount, ...observableSteps);
     }
   }
 
@@ -95,8 +95,8 @@ export class Program {
     if (existingId !== undefined) return existingId;
     valueIds.set(identity, this.values.length);
     this.values.push(value);
-    this.observers.push(0);
-    this.writers.push(0);
+    this.observerCounts.push(0);
+    this.writerCounts.push(0);
     return this.values.length - 1;
   }
 

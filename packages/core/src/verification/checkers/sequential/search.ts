@@ -24,7 +24,7 @@ interface Move {
 
 interface Frame {
   /** Number of moves before the frame was opened. */
-  readonly moves: number;
+  readonly moveCountBefore: number;
   readonly choices: readonly number[];
   next: number;
 }
@@ -58,10 +58,10 @@ export class SequentialSearch {
     this.#program = program;
     this.#maxStates = maxStates;
     this.#positions = program.processes.map(() => 0);
-    this.#isOptionalUsed = program.optional.map(() => false);
+    this.#isOptionalUsed = program.optionalSteps.map(() => false);
     this.#values = [...program.initial];
-    this.#observers = [...program.observers];
-    this.#writers = [...program.writers];
+    this.#observers = [...program.observerCounts];
+    this.#writers = [...program.writerCounts];
     this.#stepCount = program.processes.reduce((sum, steps) => sum + steps.length, 0);
     this.#remaining = this.#stepCount;
     this.#bestRemaining = this.#stepCount + 1;
@@ -73,12 +73,12 @@ export class SequentialSearch {
 
   run(): SequentialResult {
     const stack: Frame[] = [];
-    const pushFrame = (moves: number): void => {
+    const pushFrame = (moveCountBefore: number): void => {
       this.#placeReads();
       const name = this.#stateKey();
       const isVisited = this.#visitedStates.has(name);
       if (!isVisited) this.#visitedStates.add(name);
-      stack.push({ moves, choices: isVisited ? [] : this.#enabledMoves(), next: 0 });
+      stack.push({ moveCountBefore, choices: isVisited ? [] : this.#enabledMoves(), next: 0 });
     };
     pushFrame(0);
     for (let frame = stack.at(-1); frame !== undefined; frame = stack.at(-1)) {
@@ -88,7 +88,7 @@ export class SequentialSearch {
       if (choice === undefined) {
         stack.pop();
         this.#saveBest();
-        this.#undo(frame.moves);
+        this.#undo(frame.moveCountBefore);
         continue;
       }
       const moves = this.#moves.length;
@@ -112,10 +112,10 @@ export class SequentialSearch {
       if (step.sees !== null) awaitedValues.add(step.sees);
       if (step.leaves !== null && this.#canPlace(step)) heads.push({ mover: process, at: step.operation.invokedAt });
     }
-    for (const [at, { step }] of this.#program.optional.entries()) {
+    for (const [at, { step }] of this.#program.optionalSteps.entries()) {
       if (step.sees !== null && this.#isAvailable(at)) awaitedValues.add(step.sees);
     }
-    for (const [at, { step }] of this.#program.optional.entries()) {
+    for (const [at, { step }] of this.#program.optionalSteps.entries()) {
       const isUseful = step.leaves !== null && awaitedValues.has(step.leaves) && step.leaves !== this.#values[step.key];
       if (isUseful && this.#isAvailable(at) && this.#canPlace(step)) {
         heads.push({ mover: this.#positions.length + at, at: step.operation.invokedAt });
@@ -125,7 +125,7 @@ export class SequentialSearch {
   }
 
   #isAvailable(optional: number): boolean {
-    const { process, after } = this.#program.optional[optional] as OptionalStep;
+    const { process, after } = this.#program.optionalSteps[optional] as OptionalStep;
     return this.#isOptionalUsed[optional] === false && (this.#positions[process] ?? 0) >= after;
   }
 
@@ -151,7 +151,7 @@ export class SequentialSearch {
   }
 
   #place(mover: number): void {
-    const optional = this.#program.optional[mover - this.#positions.length];
+    const optional = this.#program.optionalSteps[mover - this.#positions.length];
     const step = optional?.step ?? this.#nextStep(mover);
     if (step === undefined) return;
     this.#moves.push({ mover, step, met: this.#values[step.key] ?? 0 });

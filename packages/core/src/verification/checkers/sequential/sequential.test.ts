@@ -2,7 +2,13 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { draw, scaled } from '../../../base/random.ts';
 import { checkCausal } from '../causal/index.ts';
-import { type OperationTuple, sequentialHistory, subsets, TIMEOUT_MS, propertyOptions } from '../recorded.test-support.ts';
+import {
+  type OperationTuple,
+  propertyOptions,
+  sequentialHistory,
+  subsets,
+  TIMEOUT_MS,
+} from '../recorded.test-support.ts';
 import type { RecordedOperation } from '../recorded.ts';
 import { checkSequential } from './index.ts';
 
@@ -87,7 +93,9 @@ describe('sequential consistency', () => {
       for (const b of kinds) {
         for (const c of kinds) {
           for (const d of kinds) {
-            const history = sequentialHistory(...[a, b, c, d].map(([, ...rest], at): OperationTuple => [at >> 1, ...rest]));
+            const history = sequentialHistory(
+              ...[a, b, c, d].map(([, ...rest], at): OperationTuple => [at >> 1, ...rest]),
+            );
             const { result } = checkSequential(history);
             if (result === 'unknown') continue;
             count++;
@@ -133,7 +141,9 @@ describe('sequential consistency', () => {
       [0, 'write', 1],
       [1, 'write', 2],
     ];
-    expect(checkSequential(sequentialHistory(...writes, [2, 'read', 1], [2, 'read', 2], [3, 'read', 1])).result).toBe('valid');
+    expect(checkSequential(sequentialHistory(...writes, [2, 'read', 1], [2, 'read', 2], [3, 'read', 1])).result).toBe(
+      'valid',
+    );
     const orders = sequentialHistory(...writes, [2, 'read', 1], [2, 'read', 2], [3, 'read', 2], [3, 'read', 1]);
     expect(checkSequential(orders).result).toBe('invalid');
   });
@@ -141,9 +151,9 @@ describe('sequential consistency', () => {
   test('an unknown write may take effect after a later read by the same process (D6)', () => {
     const history = sequentialHistory([0, 'write', 1, 'x', 'info'], [0, 'read', null], [1, 'read', 1], [0, 'read', 1]);
     expect(checkSequential(history).result).toBe('valid');
-    expect(checkSequential(sequentialHistory([0, 'write', 1, 'x', 'fail'], [1, 'read', 1])).violations[0]?.sentence).toContain(
-      'saw what no operation can have written',
-    );
+    expect(
+      checkSequential(sequentialHistory([0, 'write', 1, 'x', 'fail'], [1, 'read', 1])).violations[0]?.sentence,
+    ).toContain('saw what no operation can have written');
   });
 
   test('an unknown write that was used too early is tried again where it is needed', () => {

@@ -47,9 +47,14 @@ export function checkSessions(operations: readonly VersionedOperation[], options
   const reasons: string[] = [];
   for (const [key, keyOperations] of byKey) {
     if (keyOperations.some(({ version, outcome }) => version !== undefined && outcome === 'ok')) {
-      const unversionedOperation = keyOperations.find((operation) => operation.outcome === 'ok' && getVersion(operation) === null);
+      const unversionedOperation = keyOperations.find(
+        (operation) => operation.outcome === 'ok' && getVersion(operation) === null,
+      );
       if (unversionedOperation === undefined) violations.push(...checkVersions(key, keyOperations, guarantees));
-      else reasons.push(`${describeOperation(unversionedOperation)} has no version, and others of that key have: tag all or none`);
+      else
+        reasons.push(
+          `${describeOperation(unversionedOperation)} has no version, and others of that key have: tag all or none`,
+        );
       continue;
     }
     const ambiguityReason = whyAmbiguous(keyOperations);
@@ -58,7 +63,7 @@ export function checkSessions(operations: readonly VersionedOperation[], options
       continue;
     }
     const order = new ValueOrder(key, keyOperations, guarantees);
-    const thinAirOperation = order.thinAir();
+    const thinAirOperation = order.findThinAirRead();
     if (thinAirOperation === null) violations.push(...order.check());
     else violations.push(buildThinAirViolation(key, thinAirOperation));
   }

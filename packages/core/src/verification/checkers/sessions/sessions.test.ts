@@ -1,7 +1,13 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { checkCausal } from '../causal/index.ts';
-import { type OperationTuple, permutations, sequentialHistory, TIMEOUT_MS, propertyOptions } from '../recorded.test-support.ts';
+import {
+  type OperationTuple,
+  permutations,
+  propertyOptions,
+  sequentialHistory,
+  TIMEOUT_MS,
+} from '../recorded.test-support.ts';
 import type { RecordedOperation } from '../recorded.ts';
 import { checkSessions, type SessionGuarantee, type VersionedOperation } from './index.ts';
 
@@ -171,7 +177,10 @@ describe('histories that violate a single guarantee (Terry et al.)', () => {
   test.each<[SessionGuarantee, VersionedOperation[]]>([
     ['read-your-writes', sequentialHistory([0, 'write', 1], [0, 'read', null])],
     ['monotonic-reads', sequentialHistory([0, 'write', 1], [1, 'read', 1], [1, 'read', null])],
-    ['monotonic-reads', sequentialHistory([0, 'write', 1], [2, 'write', 2], [1, 'read', 1], [1, 'read', 2], [1, 'read', 1])],
+    [
+      'monotonic-reads',
+      sequentialHistory([0, 'write', 1], [2, 'write', 2], [1, 'read', 1], [1, 'read', 2], [1, 'read', 1]),
+    ],
     ['writes-follow-reads', sequentialHistory([0, 'read', 1], [0, 'write', 2], [1, 'read', 2], [1, 'write', 1])],
   ])('detects a violation of %s', (guarantee, history) => {
     const { violations } = checkSessions(history);
@@ -199,7 +208,9 @@ describe('histories that violate a single guarantee (Terry et al.)', () => {
   });
 
   test('without versions, reports both guarantees if it is unclear which one is violated', () => {
-    const { violations } = checkSessions(sequentialHistory([0, 'write', 1], [0, 'write', 2], [1, 'read', 2], [1, 'read', 1]));
+    const { violations } = checkSessions(
+      sequentialHistory([0, 'write', 1], [0, 'write', 2], [1, 'read', 2], [1, 'read', 1]),
+    );
     expect(violations).toMatchObject([{ guarantees: ['monotonic-reads', 'monotonic-writes'] }]);
     expect(violations[0]?.sentence).toContain('monotonic-reads and monotonic-writes cannot both hold at "x"');
   });
@@ -213,12 +224,12 @@ describe('edge cases and inconclusive histories', () => {
   });
 
   test('an unknown write constrains later reads only after it has been read (D6)', () => {
-    expect(checkSessions(sequentialHistory([0, 'write', 1, 'x', 'info'], [0, 'read', null], [0, 'read', 1])).result).toBe(
-      'valid',
-    );
-    expect(checkSessions(sequentialHistory([0, 'write', 1, 'x', 'info'], [0, 'read', 1], [0, 'read', null])).result).toBe(
-      'invalid',
-    );
+    expect(
+      checkSessions(sequentialHistory([0, 'write', 1, 'x', 'info'], [0, 'read', null], [0, 'read', 1])).result,
+    ).toBe('valid');
+    expect(
+      checkSessions(sequentialHistory([0, 'write', 1, 'x', 'info'], [0, 'read', 1], [0, 'read', null])).result,
+    ).toBe('invalid');
   });
 
   test('duplicate values or partial versions make the verdict unknown, with the reason', () => {
@@ -237,7 +248,9 @@ describe('edge cases and inconclusive histories', () => {
   });
 
   test('a thin-air read is reported', () => {
-    expect(checkSessions(sequentialHistory([0, 'read', 7])).violations[0]?.sentence).toContain('no operation can have written');
+    expect(checkSessions(sequentialHistory([0, 'read', 7])).violations[0]?.sentence).toContain(
+      'no operation can have written',
+    );
   });
 
   test('an unsupported function is rejected', () => {

@@ -1,7 +1,7 @@
 import { findComponents } from '../graph/components.ts';
 import { CycleSearch } from '../graph/cycles.ts';
 import { type Digraph, DigraphBuilder, type Edge } from '../graph/digraph.ts';
-import { describeOperation, formatValue, toMapKey, quoteKey, getWrittenValue } from '../recorded.ts';
+import { describeOperation, formatValue, getWrittenValue, quoteKey, toMapKey } from '../recorded.ts';
 import {
   GUARANTEES,
   type SessionGuarantee,
@@ -33,7 +33,7 @@ interface Session {
    */
   readonly writes: { value: number; operation: number; behind: number }[];
   /** A junction that comes after all values that the session read, or -1. */
-  behindReads: number;
+  readsJunction: number;
 }
 
 /**
@@ -75,7 +75,7 @@ export class ValueOrder {
     for (const [at, operation] of this.#operations.entries()) {
       const { f, outcome, process, value } = operation;
       if (outcome === 'fail' || (outcome === 'info' && f === 'read')) continue;
-      const session = sessions.get(process) ?? { lastRead: null, writes: [], behindReads: -1 };
+      const session = sessions.get(process) ?? { lastRead: null, writes: [], readsJunction: -1 };
       sessions.set(process, session);
       if (f === 'read') {
         this.#read(session, this.#valueId(value), at, ownWrites.get(process)?.get(this.#valueId(value)) ?? -1);
@@ -100,7 +100,7 @@ export class ValueOrder {
   }
 
   /** Returns an operation that saw a value which nobody else wrote, or null. Callers must check this before `check`. */
-  thinAir(): VersionedOperation | null {
+  findThinAirRead(): VersionedOperation | null {
     const found = this.#operations.find((operation) => {
       const { f, outcome, value } = operation;
       if (outcome !== 'ok' || f === 'write') return false;
@@ -121,13 +121,13 @@ export class ValueOrder {
     }
     this.#order('read-your-writes', writes.at(own)?.behind ?? -1, value, -1, at);
     if (ownWrite >= at) this.#addFutureRead(at, ownWrite);
-    else session.behindReads = this.#extendJunction('writes-follow-reads', session.behindReads, value, at);
+    else session.readsJunction = this.#extendJunction('writes-follow-reads', session.readsJunction, value, at);
   }
 
   #write(session: Session, value: number, at: number, succeeded: boolean): void {
     const last = session.writes.at(-1);
     if (last !== undefined) this.#order('monotonic-writes', last.value, value, last.operation, at);
-    this.#order('writes-follow-reads', session.behindReads, value, -1, at);
+    this.#order('writes-follow-reads', session.readsJunction, value, -1, at);
     if (!succeeded) return;
     const behind =
       last === undefined ? -1 : this.#extendJunction('read-your-writes', last.behind, last.value, last.operation);
@@ -159,14 +159,14 @@ export class ValueOrder {
   #findCycles(graph: Digraph): void {
     const allLabels = GUARANTEES.reduce((mask, guarantee) => mask | LABELS[guarantee], 0) | LABELS.given;
     const all = findComponents(graph, allLabels);
-    if (all.cyclic.length === 0) return;
+    if (all.cyclicComponents.length === 0) return;
     const search = new CycleSearch(graph, MAX_VISITS);
     const reported = new Set<number>();
     const searchCycles = (start: number, rest: number, isSecondary: boolean): void => {
-      const { of, cyclic } = findComponents(graph, start | rest, all.of);
-      for (const members of cyclic) {
+      const { componentOf, cyclicComponents } = findComponents(graph, start | rest, all.componentOf);
+      for (const members of cyclicComponents) {
         if (isSecondary && members.some((value) => reported.has(value))) continue;
-        const cycle = search.shortest(members, of, { start, rest: start | rest }, null);
+        const cycle = search.findShortest(members, componentOf, { start, rest: start | rest }, null);
         if (cycle === null) continue;
         for (const { from } of cycle) reported.add(from);
         this.#violations.push(this.#explain(cycle));

@@ -49,7 +49,12 @@ export function getVersion({ f, value, version }: VersionedOperation): number | 
   return f === 'read' && (value === null || value === undefined) ? Number.NEGATIVE_INFINITY : null;
 }
 
-function buildViolation(guarantee: SessionGuarantee, key: string, before: VersionRecord, after: VersionRecord): SessionViolation {
+function buildViolation(
+  guarantee: SessionGuarantee,
+  key: string,
+  before: VersionRecord,
+  after: VersionRecord,
+): SessionViolation {
   const formatVersion = (version: number): string => (Number.isFinite(version) ? `version ${version}` : 'no version');
   const [first, second] = [before, after].map(({ version, operation }) => {
     return `${describeOperation(operation)} has ${formatVersion(version)}`;

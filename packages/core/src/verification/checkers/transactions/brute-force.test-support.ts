@@ -13,12 +13,16 @@ export function isSerializable(history: readonly RecordedOperation[], strict = f
   const committed = history.filter(({ outcome }) => outcome === 'ok');
   const indeterminate = history.filter(({ outcome }) => outcome === 'info');
   return subsets(indeterminate).some((happened) =>
-    permutations([...committed, ...happened]).some((order) => (!strict || respectsRealTime(order)) && explainsReads(order)),
+    permutations([...committed, ...happened]).some(
+      (order) => (!strict || respectsRealTime(order)) && explainsReads(order),
+    ),
   );
 }
 
 function respectsRealTime(order: readonly RecordedOperation[]): boolean {
-  return order.every((later, index) => order.slice(0, index).every((earlier) => earlier.invokedAt <= later.completedAt));
+  return order.every((later, index) =>
+    order.slice(0, index).every((earlier) => earlier.invokedAt <= later.completedAt),
+  );
 }
 
 function explainsReads(order: readonly RecordedOperation[]): boolean {

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { sequentialHistory, TIMEOUT_MS, propertyOptions } from '../recorded.test-support.ts';
+import { propertyOptions, sequentialHistory, TIMEOUT_MS } from '../recorded.test-support.ts';
 import type { RecordedOperation } from '../recorded.ts';
 import { isFullyObserved, isSerializable } from './brute-force.test-support.ts';
 import { checkTransactions } from './index.ts';

@@ -56,7 +56,15 @@ export function checkTransactions(
   for (const { outcome } of history.transactions) transactions[outcome]++;
   const ambiguityReason = whyDuplicateWrite(history) ?? whyNullWrite(history);
   if (ambiguityReason !== null) {
-    return { result: 'unknown', reason: ambiguityReason, violations: [], model, anomalies: {}, tolerated: [], transactions };
+    return {
+      result: 'unknown',
+      reason: ambiguityReason,
+      violations: [],
+      model,
+      anomalies: {},
+      tolerated: [],
+      transactions,
+    };
   }
   const findings = new Findings(maxOfEach);
   const dependencies = new Dependencies(history.transactions, history.interned);
@@ -101,7 +109,7 @@ function blindWriteCaveat({ type, transactions, interned }: TransactionHistory):
 }
 
 function whyDuplicateWrite({ transactions, interned }: TransactionHistory): string | null {
-  const element = interned.repeated;
+  const element = interned.duplicateElement;
   if (element === INITIAL) return null;
   const key = interned.keyOf[element] ?? INITIAL;
   const writers = transactions.filter(({ steps }) => {
@@ -123,7 +131,9 @@ function whyNullWrite({ type, transactions, interned }: TransactionHistory): str
     steps.filter(({ step }) => step.type === 'read' && step.element === INITIAL).map(({ step }) => step.key),
   );
   const nullWrite = steps.find(({ transaction: { outcome }, step }) => {
-    return step.type === 'write' && outcome !== 'fail' && keysReadAsNull.has(step.key) && isNull(interned, step.element);
+    return (
+      step.type === 'write' && outcome !== 'fail' && keysReadAsNull.has(step.key) && isNull(interned, step.element)
+    );
   });
   if (nullWrite === undefined) return null;
   const { transaction, step } = nullWrite;

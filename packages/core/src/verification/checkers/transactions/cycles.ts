@@ -17,7 +17,7 @@ const SHAPES: readonly (CycleShape & { readonly lesser: boolean })[] = [
   { start: ww, rest: ww, lesser: false },
   { start: wr, rest: ww | wr, lesser: false },
   { start: rw, rest: ww | wr, lesser: false },
-  { start: rw, rest: ww | wr | rw, apart: rw, lesser: true },
+  { start: rw, rest: ww | wr | rw, nonAdjacentLabels: rw, lesser: true },
   { start: rw, rest: ww | wr | rw, lesser: true },
 ];
 
@@ -38,15 +38,19 @@ export function findCycles(
   const withTimeEdges = (labels: number): number =>
     labels | (labels & rw ? RW_IN_TIME : 0) | (labels & ww ? WW_IN_TIME : 0);
   const allComponents = findComponents(graph, timeLabel === 0 ? ww | wr | rw : withTimeEdges(ww | wr | rw) | timeLabel);
-  if (allComponents.cyclic.length === 0) return true;
+  if (allComponents.cyclicComponents.length === 0) return true;
   const search = new CycleSearch(graph, maxVisits);
-  const isReported = new Uint8Array(graph.nodes);
+  const isReported = new Uint8Array(graph.nodeCount);
   const searchShape = (shape: CycleShape, lesser: boolean): void => {
-    const { of, cyclic } = findComponents(graph, shape.start | shape.rest, allComponents.of);
-    const levels = cyclic.length === 0 ? null : search.levels(shape);
-    for (const members of cyclic) {
+    const { componentOf, cyclicComponents } = findComponents(
+      graph,
+      shape.start | shape.rest,
+      allComponents.componentOf,
+    );
+    const levels = cyclicComponents.length === 0 ? null : search.levels(shape);
+    for (const members of cyclicComponents) {
       if (lesser && members.some((node) => isReported[node] === 1)) continue;
-      const cycle = search.shortest(members, of, shape, levels);
+      const cycle = search.findShortest(members, componentOf, shape, levels);
       if (cycle === null) continue;
       for (const { from } of cycle) isReported[from] = 1;
       const anomaly = classifyCycle(cycle, timeOrder);
@@ -56,11 +60,11 @@ export function findCycles(
   for (const shape of SHAPES) searchShape(shape, shape.lesser);
   if (timeLabel !== 0) {
     for (const shape of SHAPES) {
-      if (shape.apart === undefined)
+      if (shape.nonAdjacentLabels === undefined)
         searchShape({ start: withTimeEdges(shape.start), rest: withTimeEdges(shape.rest) | timeLabel }, true);
     }
   }
-  return search.exhaustive;
+  return search.isExhaustive;
 }
 
 /**
@@ -69,7 +73,9 @@ export function findCycles(
  */
 function classifyCycle(cycle: readonly Edge[], timeOrder: TimeOrder): Anomaly {
   const count = (label: number): number => cycle.filter((edge) => edge.label === label).length;
-  const hasAdjacentAntiDependencies = cycle.some((edge, index) => edge.label === rw && cycle[(index + 1) % cycle.length]?.label === rw);
+  const hasAdjacentAntiDependencies = cycle.some(
+    (edge, index) => edge.label === rw && cycle[(index + 1) % cycle.length]?.label === rw,
+  );
   const needsTime = cycle.some(({ label }) => (label & (ww | wr | rw)) === 0);
   const suffix = needsTime && timeOrder !== 'none' ? (`-${timeOrder}` as const) : '';
   const antiDependencies = count(rw) + count(RW_IN_TIME);

@@ -1,6 +1,6 @@
 import { DigraphBuilder } from '../graph/digraph.ts';
 import type { DependencyType, Transaction } from './model.ts';
-import { INITIAL, type Interned, NOBODY } from './parse.ts';
+import { INITIAL, type InternTable, NOBODY } from './parse.ts';
 
 export const LABELS: Readonly<Record<DependencyType, number>> = { ww: 1, wr: 2, rw: 4, process: 8, realtime: 16 };
 
@@ -30,11 +30,11 @@ export interface Update {
  */
 export class Dependencies {
   readonly builder: DigraphBuilder;
-  readonly #interned: Interned;
+  readonly #interned: InternTable;
   readonly #transactions: readonly Transaction[];
   readonly #happened: Uint8Array;
 
-  constructor(transactions: readonly Transaction[], interned: Interned) {
+  constructor(transactions: readonly Transaction[], interned: InternTable) {
     this.builder = new DigraphBuilder(transactions.length);
     this.#interned = interned;
     this.#transactions = transactions;
@@ -72,21 +72,21 @@ export class Dependencies {
     return this.#interned.writerOf[element] ?? NOBODY;
   }
 
-  follows(before: number, after: number, label = LABELS.ww): void {
+  addWriteWrite(before: number, after: number, label = LABELS.ww): void {
     this.builder.addEdge(this.writer(before), this.writer(after), label, before, after);
   }
 
-  observed(element: number, reader: Transaction): void {
+  addWriteRead(element: number, reader: Transaction): void {
     this.builder.addEdge(this.writer(element), reader.id, LABELS.wr, element, INITIAL);
   }
 
   /** Adds edges from each of `readers`, which read `version`, to the writer of `later`, which replaced it. */
-  replaced(readers: readonly Transaction[], version: number, later: number, label: number): void {
+  addReplacement(readers: readonly Transaction[], version: number, later: number, label: number): void {
     for (const reader of readers) this.builder.addEdge(reader.id, this.writer(later), label, version, later);
   }
 
   /** Adds rw edges from each of `readers`, which read `version`, to the writers of all `later` elements. */
-  overwritten(readers: readonly Transaction[], version: number, later: readonly number[]): void {
+  addReadWrite(readers: readonly Transaction[], version: number, later: readonly number[]): void {
     if (readers.length === 0 || later.length === 0) return;
     const writers = new Set(later.map((element) => this.writer(element)));
     const nonWritingReaders: Transaction[] = [];

@@ -1,7 +1,7 @@
 import { clientOf } from '../history.ts';
 import { formatValue } from '../recorded.ts';
 import type { Transaction, TransactionViolation } from './model.ts';
-import { INITIAL, type Interned } from './parse.ts';
+import { INITIAL, type InternTable } from './parse.ts';
 
 const MAX_LIST_LENGTH = 12;
 
@@ -9,27 +9,32 @@ export function describeTransaction({ operation }: Transaction): string {
   return `process ${clientOf(operation)}'s transaction (event ${operation.invokedAt})`;
 }
 
-export function formatKey(interned: Interned, key: number): string {
+export function formatKey(interned: InternTable, key: number): string {
   return interned.keyNames[key] ?? 'an unknown key';
 }
 
-export function formatElement(interned: Interned, element: number): string {
+export function formatElement(interned: InternTable, element: number): string {
   return element === INITIAL ? 'nothing' : formatValue(interned.valueOf[element]);
 }
 
 /** Formats a list. Only the end of a long one is shown, because that is where versions differ. */
-export function formatList(interned: Interned, elements: readonly number[]): string {
+export function formatList(interned: InternTable, elements: readonly number[]): string {
   const formattedElements = elements.slice(-MAX_LIST_LENGTH).map((element) => formatElement(interned, element));
   return `[${elements.length > MAX_LIST_LENGTH ? `(${elements.length - MAX_LIST_LENGTH} more), ` : ''}${formattedElements.join(', ')}]`;
 }
 
 /** For example: process 2's transaction (event 9) read "x" as [1, 2]. */
-export function describeRead(interned: Interned, transaction: Transaction, key: number, value: string): string {
+export function describeRead(interned: InternTable, transaction: Transaction, key: number, value: string): string {
   return `${describeTransaction(transaction)} read ${formatKey(interned, key)} as ${value}`;
 }
 
 /** For example: process 1's transaction (event 4) appended 2 to "x". */
-export function describeWrite(interned: Interned, transaction: Transaction, element: number, verb = 'wrote'): string {
+export function describeWrite(
+  interned: InternTable,
+  transaction: Transaction,
+  element: number,
+  verb = 'wrote',
+): string {
   const key = formatKey(interned, interned.keyOf[element] ?? INITIAL);
   return `${describeTransaction(transaction)} ${verb} ${formatElement(interned, element)} to ${key}`;
 }

@@ -4,7 +4,7 @@ import { canonical, clientOf } from '../history.ts';
 import { LABELS, RW_IN_TIME, WW_IN_TIME } from './dependencies.ts';
 import { formatElement, formatKey } from './describe.ts';
 import type { Anomaly, Dependency, DependencyType, Transaction, TransactionViolation } from './model.ts';
-import { INITIAL, type Interned, type TransactionHistory } from './parse.ts';
+import { INITIAL, type InternTable, type TransactionHistory } from './parse.ts';
 
 const DEPENDENCY_TYPES: readonly DependencyType[] = ['ww', 'wr', 'rw', 'process', 'realtime'];
 
@@ -27,7 +27,12 @@ export function explainCycle(
     const to = (index + 1) % cycle.length;
     const [before, after] = [members[index], members[to]];
     assert(before !== undefined && after !== undefined, 'both ends of an edge are members of its cycle');
-    const format = createEdgeFormatter(getDependencyType(edge), edge, interned, type === 'list-append' ? 'appended' : 'wrote');
+    const format = createEdgeFormatter(
+      getDependencyType(edge),
+      edge,
+      interned,
+      type === 'list-append' ? 'appended' : 'wrote',
+    );
     const sentence = format(`T${index + 1}`, `T${to + 1}`, before, after);
     return { type: getDependencyType(edge), from: index, to, sentence };
   });
@@ -45,7 +50,7 @@ type EdgeFormatter = (before: string, after: string, first: Transaction, second:
 function createEdgeFormatter(
   type: DependencyType,
   { evidence: [firstElement, secondElement] }: Edge,
-  interned: Interned,
+  interned: InternTable,
   writeVerb: string,
 ): EdgeFormatter {
   const value = (element: number): string => formatElement(interned, element);

@@ -20,7 +20,15 @@ function parse(history: string) {
     const [head = '', steps = ''] = transaction.split(': ');
     const value = steps.split(', ').map((step) => step.split(' ').map((word, i) => (i < 2 ? word : JSON.parse(word))));
     const outcome = head.endsWith('fail') ? ('fail' as const) : ('ok' as const);
-    return { process: Number(head[0]), f: 'txn', key: '', value, outcome, invokedAt: 2 * index, completedAt: 2 * index + 1 };
+    return {
+      process: Number(head[0]),
+      f: 'txn',
+      key: '',
+      value,
+      outcome,
+      invokedAt: 2 * index,
+      completedAt: 2 * index + 1,
+    };
   });
 }
 

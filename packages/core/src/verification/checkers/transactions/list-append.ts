@@ -10,7 +10,7 @@ import {
 } from './describe.ts';
 import type { Findings } from './findings.ts';
 import type { Transaction } from './model.ts';
-import { INITIAL, type Interned, NOBODY, type TransactionHistory } from './parse.ts';
+import { INITIAL, type InternTable, NOBODY, type TransactionHistory } from './parse.ts';
 
 interface ListRead {
   readonly transaction: Transaction;
@@ -31,7 +31,7 @@ interface ListKey {
  */
 export class ListAnalysis {
   readonly #transactions: readonly Transaction[];
-  readonly #interned: Interned;
+  readonly #interned: InternTable;
   readonly #dependencies: Dependencies;
   readonly #findings: Findings;
   readonly #keys: ListKey[];
@@ -52,7 +52,7 @@ export class ListAnalysis {
       this.#checkWriters(list);
       for (const { transaction, elements } of list.reads) {
         const seen = elements.findLast((element) => this.#dependencies.isLive(element));
-        if (seen !== undefined) this.#dependencies.observed(seen, transaction);
+        if (seen !== undefined) this.#dependencies.addWriteRead(seen, transaction);
       }
       const order = this.#inferOrder(list);
       if (order !== null) this.#addOrder(list, order);
@@ -103,7 +103,12 @@ export class ListAnalysis {
   }
 
   /** Checks that a transaction does not read its own append before making it, and does not see it twice. */
-  #checkOwnAppends(transaction: Transaction, key: number, elements: readonly number[], ownAppends: ReadonlySet<number>): void {
+  #checkOwnAppends(
+    transaction: Transaction,
+    key: number,
+    elements: readonly number[],
+    ownAppends: ReadonlySet<number>,
+  ): void {
     if (new Set(elements).size < elements.length) this.#addDuplicate(transaction, key, elements);
     for (const element of elements) {
       if (this.#interned.writerOf[element] !== transaction.id || ownAppends.has(element)) continue;
@@ -124,7 +129,9 @@ export class ListAnalysis {
         if (writer !== null && writer.outcome !== 'fail') continue;
         const readText = `${describeTransaction(transaction)} read ${formatElement(interned, element)} in ${formatKey(interned, key)}`;
         if (writer === null) {
-          this.#findings.add('thin-air-read', () => acyclicAnomaly([transaction], `${readText}, which nobody appended.`));
+          this.#findings.add('thin-air-read', () =>
+            acyclicAnomaly([transaction], `${readText}, which nobody appended.`),
+          );
         } else {
           const sentence = `${readText}, which ${describeTransaction(writer)} appended, and that one failed.`;
           this.#findings.add('G1a', () => acyclicAnomaly([writer, transaction], sentence));
@@ -189,12 +196,12 @@ export class ListAnalysis {
       if (dependencies.hasHappened(transaction.id) && !observed.has(element)) late.push(element);
     }
     const end = live.at(-1);
-    if (end !== undefined) for (const element of late) dependencies.follows(end, element);
+    if (end !== undefined) for (const element of late) dependencies.addWriteWrite(end, element);
     const readersOf: Transaction[][] = Array.from({ length: order.length + 1 }, () => []);
     for (const { transaction, elements } of reads) readersOf[elements.length]?.push(transaction);
     let next: readonly number[] = late;
     for (let length = order.length; length >= 0; length--) {
-      dependencies.overwritten(readersOf[length] ?? [], order[length - 1] ?? INITIAL, next);
+      dependencies.addReadWrite(readersOf[length] ?? [], order[length - 1] ?? INITIAL, next);
       const element = order[length - 1] ?? INITIAL;
       if (dependencies.isLive(element)) next = [element];
     }
@@ -204,7 +211,7 @@ export class ListAnalysis {
   #addWriteOrder(order: readonly number[]): readonly number[] {
     const live = order.filter((element) => this.#dependencies.isLive(element));
     for (const [at, element] of live.entries())
-      if (at > 0) this.#dependencies.follows(live[at - 1] ?? INITIAL, element);
+      if (at > 0) this.#dependencies.addWriteWrite(live[at - 1] ?? INITIAL, element);
     return live;
   }
 

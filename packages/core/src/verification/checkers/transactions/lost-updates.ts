@@ -2,10 +2,10 @@ import type { Update } from './dependencies.ts';
 import { acyclicAnomaly, describeTransaction, formatElement, formatKey } from './describe.ts';
 import type { Findings } from './findings.ts';
 import type { Transaction } from './model.ts';
-import { INITIAL, type Interned } from './parse.ts';
+import { INITIAL, type InternTable } from './parse.ts';
 
 /** Finds lost updates: two committed transactions that read the same version of a key and both wrote the key. */
-export function findLostUpdates(updates: readonly Update[], interned: Interned, findings: Findings): void {
+export function findLostUpdates(updates: readonly Update[], interned: InternTable, findings: Findings): void {
   const updatesByVersion = new Map<string, { update: Update; transactions: Transaction[] }>();
   for (const update of updates) {
     const { transaction, key, version } = update;

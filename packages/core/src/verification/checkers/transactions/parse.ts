@@ -1,5 +1,5 @@
 import { canonical } from '../history.ts';
-import { toMapKey, malformedOperation, type RecordedOperation } from '../recorded.ts';
+import { malformedOperation, type RecordedOperation, toMapKey } from '../recorded.ts';
 import type { Step, Transaction } from './model.ts';
 
 /** The writer of an element that no transaction wrote. */
@@ -8,7 +8,7 @@ export const NOBODY = -1;
 export const INITIAL = -1;
 
 /** Assigns integer ids to keys and to the values written to them. A value written to a key is called an *element*. */
-export class Interned {
+export class InternTable {
   readonly keyNames: string[] = [];
   /**
    * These arrays are indexed by element id. They hold the element's key, its value, its writer, its index among that
@@ -23,7 +23,7 @@ export class Interned {
    * The first element that was written twice, or INITIAL if there is none. A duplicate makes dependency inference
    * impossible.
    */
-  repeated: number = INITIAL;
+  duplicateElement: number = INITIAL;
   readonly #keys = new Map<unknown, number>();
   readonly #elements: Map<unknown, number>[] = [];
 
@@ -53,9 +53,9 @@ export class Interned {
     return element;
   }
 
-  written(key: number, value: unknown, transaction: number): number {
+  recordWrite(key: number, value: unknown, transaction: number): number {
     const element = this.element(key, value);
-    if (this.writerOf[element] !== NOBODY && this.repeated === INITIAL) this.repeated = element;
+    if (this.writerOf[element] !== NOBODY && this.duplicateElement === INITIAL) this.duplicateElement = element;
     this.writerOf[element] = transaction;
     return element;
   }
@@ -64,7 +64,7 @@ export class Interned {
 export interface TransactionHistory {
   readonly type: 'list-append' | 'register';
   readonly transactions: readonly Transaction[];
-  readonly interned: Interned;
+  readonly interned: InternTable;
 }
 
 /**
@@ -72,7 +72,7 @@ export interface TransactionHistory {
  * null]`, or of `['w', key, value]` and `['r', key, value or null]`. Throws `MalformedHistory` for anything else.
  */
 export function parseTransactions(operations: readonly RecordedOperation[]): TransactionHistory {
-  const interned = new Interned();
+  const interned = new InternTable();
   const txnOperations = operations.filter((operation) => operation.f === 'txn');
   const type = inferType(txnOperations);
   const writeType = type === 'list-append' ? 'append' : 'write';
@@ -85,7 +85,7 @@ export function parseTransactions(operations: readonly RecordedOperation[]): Tra
         if (operation.outcome === 'ok') parsed.push(parseRead(operation, type, key, value, interned));
         continue;
       }
-      const element = interned.written(key, value, id);
+      const element = interned.recordWrite(key, value, id);
       const previousElement = lastElementByKey.get(key);
       interned.ordinalOf[element] = previousElement === undefined ? 0 : (interned.ordinalOf[previousElement] ?? 0) + 1;
       lastElementByKey.set(key, element);
@@ -160,7 +160,7 @@ function parseRead(
   type: TransactionHistory['type'],
   key: number,
   value: unknown,
-  interned: Interned,
+  interned: InternTable,
 ): Step {
   const isAbsent = value === null || value === undefined;
   if (type === 'register') return { type: 'read', key, element: isAbsent ? INITIAL : interned.element(key, value) };

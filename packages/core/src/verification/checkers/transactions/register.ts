@@ -10,7 +10,7 @@ import {
 } from './describe.ts';
 import type { Findings } from './findings.ts';
 import type { Transaction } from './model.ts';
-import { INITIAL, type Interned, NOBODY, type TransactionHistory } from './parse.ts';
+import { INITIAL, type InternTable, NOBODY, type TransactionHistory } from './parse.ts';
 
 interface RegisterKey {
   readonly key: number;
@@ -33,7 +33,7 @@ interface RegisterKey {
  */
 export class RegisterAnalysis {
   readonly #transactions: readonly Transaction[];
-  readonly #interned: Interned;
+  readonly #interned: InternTable;
   readonly #dependencies: Dependencies;
   readonly #findings: Findings;
   readonly #keys: RegisterKey[];
@@ -71,12 +71,16 @@ export class RegisterAnalysis {
         localStates.set(key, { due: step.element, replaced, isOwn: true });
       } else if (step.type === 'read') {
         const { element } = step;
-        if (!ownWrites.has(element) && this.#findWriter(element) === transaction) this.#reportFutureRead(transaction, key, element);
+        if (!ownWrites.has(element) && this.#findWriter(element) === transaction)
+          this.#reportFutureRead(transaction, key, element);
         else if (state !== undefined && state.due !== element) {
           this.#findings.add('internal', () => {
             const readText = describeRead(this.#interned, transaction, key, formatElement(this.#interned, element));
             const expectedText = formatElement(this.#interned, state.due);
-            return acyclicAnomaly([transaction], `${readText}, but after its own steps it should have read ${expectedText}.`);
+            return acyclicAnomaly(
+              [transaction],
+              `${readText}, but after its own steps it should have read ${expectedText}.`,
+            );
           });
         }
         if (state?.due === element) continue;
@@ -125,13 +129,13 @@ export class RegisterAnalysis {
       }
       // Below read committed, a transaction may read a version that is installed after its own.
       for (const element of elements)
-        if (isCommitted(element) && !allowsDirtyReads) dependencies.follows(version, element);
-      dependencies.overwritten(readers.get(version) ?? [], version, elements.filter(isCommitted));
+        if (isCommitted(element) && !allowsDirtyReads) dependencies.addWriteWrite(version, element);
+      dependencies.addReadWrite(readers.get(version) ?? [], version, elements.filter(isCommitted));
     }
-    dependencies.overwritten(readers.get(INITIAL) ?? [], INITIAL, firstVersions);
+    dependencies.addReadWrite(readers.get(INITIAL) ?? [], INITIAL, firstVersions);
     for (const [version, transactions] of readers) {
       if (!dependencies.isLive(version)) continue;
-      for (const transaction of transactions) dependencies.observed(version, transaction);
+      for (const transaction of transactions) dependencies.addWriteRead(version, transaction);
     }
   }
 

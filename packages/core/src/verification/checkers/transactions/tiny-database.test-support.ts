@@ -76,7 +76,8 @@ export function runTinyDatabase(run: Run, randomInt: (bound: number) => number):
       client.done.push([f, key, value]);
       return;
     }
-    const list = run.isolation === 'dirty-writes' ? readBaseValue(client, key) : [...readBaseValue(client, key), ...ownWrites];
+    const list =
+      run.isolation === 'dirty-writes' ? readBaseValue(client, key) : [...readBaseValue(client, key), ...ownWrites];
     client.done.push(['r', key, run.type === 'list-append' ? list : (list.at(-1) ?? null)]);
   };
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { draw, scaled } from '../../../base/random.ts';
-import { sequentialHistory, runCount } from '../recorded.test-support.ts';
+import { runCount, sequentialHistory } from '../recorded.test-support.ts';
 import type { RecordedOperation } from '../recorded.ts';
 import { checkTransactions, type TransactionModel } from './index.ts';
 import { type Isolation, runTinyDatabase } from './tiny-database.test-support.ts';

@@ -46,16 +46,19 @@ export function addVersionOrder(
     return writers;
   });
   const addOrder = ({ readers, element }: Version, later: Version): void => {
-    dependencies.replaced(readers, element, later.element, LABELS.rw);
+    dependencies.addReplacement(readers, element, later.element, LABELS.rw);
   };
   const addTimeOrder = ({ readers, element }: Version, later: Version): void => {
-    dependencies.replaced(readers, element, later.element, RW_IN_TIME);
+    dependencies.addReplacement(readers, element, later.element, RW_IN_TIME);
   };
   const addReadOrder = (version: Version, later: Version): void => {
     addTimeOrder(version, later);
     // Real-time edges already connect writers that do not overlap.
-    if (getStartTime(version) < later.writer.operation.completedAt && getStartTime(later) < version.writer.operation.completedAt)
-      dependencies.follows(version.element, later.element, WW_IN_TIME);
+    if (
+      getStartTime(version) < later.writer.operation.completedAt &&
+      getStartTime(later) < version.writer.operation.completedAt
+    )
+      dependencies.addWriteWrite(version.element, later.element, WW_IN_TIME);
   };
   for (const keyVersions of byKey) {
     if (keyVersions.length < 2) continue;
@@ -68,7 +71,11 @@ export function addVersionOrder(
 type AddOrder = (version: Version, later: Version) => void;
 
 /** For each writer of the key, finds the nearest other writers of the key among its ancestors along wr edges. */
-function addCausalOrder(keyVersions: readonly Version[], sources: readonly ReadonlySet<Transaction>[], addOrder: AddOrder): void {
+function addCausalOrder(
+  keyVersions: readonly Version[],
+  sources: readonly ReadonlySet<Transaction>[],
+  addOrder: AddOrder,
+): void {
   const versionByWriter = new Map(keyVersions.map((version) => [version.writer, version]));
   for (const later of keyVersions) {
     const ancestors = new Set([later.writer]);

@@ -41,7 +41,7 @@ export function measureCommit(contestant: Contestant, members: number): CommitCo
   const { simulation, writers, leader } = startCluster(contestant, members, { latency, meter, diskUs: 1 });
   const initialTraffic = meter.traffic;
   const sinceUs = simulation.nowUs;
-  writers.begin([leader]);
+  writers.start([leader]);
   simulation.runUntil(() => writers.done.length >= WRITES, OBSERVED_US);
   writers.end();
   const busyUs = simulation.nowUs - sinceUs;
@@ -50,7 +50,8 @@ export function measureCommit(contestant: Contestant, members: number): CommitCo
   simulation.run(busyUs);
   const trafficAfterIdle = meter.traffic;
   const perWrite = (metric: keyof Traffic): number =>
-    (trafficAfterWrites[metric] - initialTraffic[metric] - (trafficAfterIdle[metric] - trafficAfterWrites[metric])) / count;
+    (trafficAfterWrites[metric] - initialTraffic[metric] - (trafficAfterIdle[metric] - trafficAfterWrites[metric])) /
+    count;
   const delays = quantile(writers.done.map(latencyUs), 0.5) / DELAY_US;
   return { messages: perWrite('messages'), bytes: perWrite('bytes'), syncs: perWrite('syncs'), delays };
 }
@@ -60,9 +61,9 @@ export function measureLatency(contestant: Contestant, members: number, topology
   const latency: Latency = topology === 'LAN' ? LOCAL_LATENCY : { type: 'regions', regions, jitterPercent: 10 };
   const { simulation, writers, leader } = startCluster(contestant, members, {
     latency,
-    isAtFirst: topology === 'regions',
+    requireLeaderOne: topology === 'regions',
   });
-  writers.begin([leader]);
+  writers.start([leader]);
   simulation.runUntil(() => writers.done.length >= 10 * WRITES, 100 * OBSERVED_US);
   const latenciesUs = writers.done.map(latencyUs);
   return { p50Us: quantile(latenciesUs, 0.5), p99Us: quantile(latenciesUs, 0.99) };
@@ -76,7 +77,7 @@ export function measureOutage(contestant: Contestant, members: number, fault: Tr
   });
   const others = simulation.ids.filter((id) => id !== leader);
   const [victim = leader] = others;
-  writers.begin(simulation.ids);
+  writers.start(simulation.ids);
   simulation.run(1_000_000);
   const sinceUs = simulation.nowUs;
   if (fault === 'the leader stops') simulation.crash(leader);
@@ -99,8 +100,8 @@ function slowDown(simulation: Simulation<ProtocolTypes>, victim: number): void {
   simulation.setWeather({ ...NORMAL_NETWORK, latency: { type: 'links', placeOf: zoneOf, between } });
 }
 
-function latencyUs({ askedUs, answeredUs }: Write): number {
-  return answeredUs - askedUs;
+function latencyUs({ requestedUs, answeredUs }: Write): number {
+  return answeredUs - requestedUs;
 }
 
 interface ClusterOptions {
@@ -110,19 +111,19 @@ interface ClusterOptions {
   /** The latency of disk operations. Default: the simulator's. */
   readonly diskUs?: number;
   /** Whether member 1 must lead, so that all protocols write in the same region. */
-  readonly isAtFirst?: boolean;
+  readonly requireLeaderOne?: boolean;
 }
 
 /** Starts a cluster and waits until it serves clients. For leaderless protocols, the client uses member 1. */
 function startCluster(contestant: Contestant, members: number, options: ClusterOptions) {
-  const { latency, paceUs = 0, meter = new Meter(), diskUs, isAtFirst: requireLeaderOne = false } = options;
+  const { latency, paceUs = 0, meter = new Meter(), diskUs, requireLeaderOne: requireLeaderOne = false } = options;
   const diskSpeed = diskUs === undefined ? {} : { diskSpeed: { minLatencyUs: diskUs, maxLatencyUs: diskUs } };
   for (let seed = 1; seed <= MAX_SEEDS; seed++) {
-    const protocol = meter.over(contestant.protocol(members));
+    const protocol = meter.wrap(contestant.protocol(members));
     const simulation = new Simulation<ProtocolTypes>({ protocol, seed, latency, mayStop: true, ...diskSpeed });
     meter.watch(simulation);
     const warmUp = new Writers(simulation, contestant);
-    warmUp.begin(simulation.ids);
+    warmUp.start(simulation.ids);
     simulation.runUntil(() => warmUp.done.length > 0, SETTLE_US);
     warmUp.end();
     simulation.run(1_000_000);

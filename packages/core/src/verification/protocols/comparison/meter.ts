@@ -19,7 +19,7 @@ export class Meter {
   }
 
   /** Wraps a protocol so that this meter counts its members' syncs. */
-  over<Types extends ProtocolTypes>(protocol: Protocol<Types>): Protocol<Types> {
+  wrap<Types extends ProtocolTypes>(protocol: Protocol<Types>): Protocol<Types> {
     return {
       ...protocol,
       begin: (context) => {

@@ -8,7 +8,7 @@ const RETRY_TIMEOUT_US = 1_000_000;
 const RETRY_DELAY_US = 10_000;
 
 export interface Write {
-  readonly askedUs: number;
+  readonly requestedUs: number;
   readonly answeredUs: number;
 }
 
@@ -36,7 +36,7 @@ export class Writers {
     });
   }
 
-  begin(members: readonly number[]): void {
+  start(members: readonly number[]): void {
     this.#isStopped = false;
     for (const member of members) this.#simulation.timer(this.#participantId, this.#simulation.nowUs, member);
   }
@@ -64,7 +64,7 @@ export class Writers {
     this.#pending.delete(id);
     const { nowUs, protocol } = this.#simulation;
     const isDone = protocol.answerOf(outcome).completion === 'ok';
-    if (isDone) this.done.push({ askedUs: request.atUs, answeredUs: nowUs });
+    if (isDone) this.done.push({ requestedUs: request.atUs, answeredUs: nowUs });
     this.#simulation.timer(this.#participantId, nowUs + (isDone ? this.#thinkTimeUs : RETRY_DELAY_US), request.member);
   }
 }

@@ -133,7 +133,11 @@ describe('leadership', () => {
       cluster.run(2_000_000);
       cluster.heal();
       cluster.run(500_000);
-      expect(cluster.member(absentMember).status(), `seed ${seed}`).toMatchObject({ role: 'follower', leader, term: ballot });
+      expect(cluster.member(absentMember).status(), `seed ${seed}`).toMatchObject({
+        role: 'follower',
+        leader,
+        term: ballot,
+      });
     }
   });
 

@@ -14,11 +14,11 @@ import { type Scenario, scenario } from '../../simulation/search/scenario.ts';
 import { counted, type ScenarioOptions, seconds } from '../../simulation/search/spec.ts';
 import {
   badDisks,
-  type ProtocolFactory,
   generalSearch,
   leadershipTransfer,
   membershipReplaced,
   membershipStorm,
+  type ProtocolFactory,
   restarts,
 } from '../store/searches.ts';
 import { SMALL, type StoreTypes } from '../store/types.ts';

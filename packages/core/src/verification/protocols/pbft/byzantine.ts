@@ -74,7 +74,7 @@ export class ByzantineMember extends Archived {
     super();
     const { member, members, window } = options;
     this.#options = options;
-    this.#proofs = new Proofs({ member, members, window, seals: createSigner(member), rules: PBFT_RULES });
+    this.#proofs = new Proofs({ member, members, window, signer: createSigner(member), rules: PBFT_RULES });
   }
 
   get lies(): number {
@@ -92,7 +92,7 @@ export class ByzantineMember extends Archived {
     return BEHAVIOURS[scaled(draw(collusionSeed, STREAM.behaviour, 0, epoch), BEHAVIOURS.length)] ?? 'honest';
   }
 
-  hear(frame: Uint8Array): void {
+  onFrame(frame: Uint8Array): void {
     if (this.#oneIn(4)) this.#capturedFrames = [...this.#capturedFrames.slice(1 - MAX_REMEMBERED), frame];
     const message = frame[0] === SUSPICION ? tryDecodeFrame(frame) : null;
     if (message?.type === 'suspicion' && !this.#options.byzantine.includes(message.member))
@@ -108,7 +108,10 @@ export class ByzantineMember extends Archived {
     if (!members.includes(suspicion.member)) return;
     const own = this.#sign({ ...suspicion, member });
     const isForged = this.#oneIn(2);
-    const proof = [suspicion, ...members.map((by) => (isForged ? { ...own, member: by } : own))].slice(0, members.length);
+    const proof = [suspicion, ...members.map((by) => (isForged ? { ...own, member: by } : own))].slice(
+      0,
+      members.length,
+    );
     this.#tamperCount++;
     send(suspicion.member, encodeFrame(this.#oneIn(4) ? { type: 'suspected', proof } : own));
   }
@@ -184,7 +187,7 @@ export class ByzantineMember extends Archived {
     }
     if (message.type !== 'proposal') return message;
     const batch = message.batch.slice(1);
-    const digest = this.#proofs.digestOf(batch);
+    const digest = this.#proofs.digestBatch(batch);
     this.#conflictingDigests = [
       ...this.#conflictingDigests.slice(1 - MAX_REMEMBERED),
       [message.prePrepare.digest, digest],
@@ -194,7 +197,7 @@ export class ByzantineMember extends Archived {
 
   #withWrongDigest(message: Outgoing): Outgoing {
     if (message.type !== 'prepare' && message.type !== 'commit' && message.type !== 'checkpoint') return message;
-    return this.#sign({ ...message, digest: this.#proofs.nothing });
+    return this.#sign({ ...message, digest: this.#proofs.emptyBatchDigest });
   }
 
   /** Returns a validly signed view change which claims that nothing was prepared. */
@@ -209,7 +212,7 @@ export class ByzantineMember extends Archived {
    */
   #forgeViewChange(view: number, stable: number): ViewChange {
     const { member, members, window } = this.#options;
-    const primary = this.#proofs.primaryOf(view - 1);
+    const primary = this.#proofs.getPrimary(view - 1);
     const others = members.filter((by) => by !== primary);
     const isForged = this.#oneIn(2);
     const prepared = Array.from({ length: window }, (_, i) => ({
@@ -228,7 +231,7 @@ export class ByzantineMember extends Archived {
   /** Returns a vote for the empty batch: with an invalid signature of another member, or validly signed by this one. */
   #vote(type: Vote['type'], by: number, view: number, sequence: number, isForged: boolean): Vote {
     const { member } = this.#options;
-    const vote = { type, member, view, sequence, digest: this.#proofs.nothing } as const;
+    const vote = { type, member, view, sequence, digest: this.#proofs.emptyBatchDigest } as const;
     if (by === member || !isForged) return this.#proofs.sign<Vote>(vote);
     return { ...vote, member: by, signature: invalidSignature(by) };
   }
@@ -238,7 +241,13 @@ export class ByzantineMember extends Archived {
     const { member } = this.#options;
     const { view, prePrepares, viewChanges } = message;
     const others = prePrepares.map(({ sequence }) => {
-      return this.#proofs.sign<Vote>({ type: 'prePrepare', member, view, sequence, digest: this.#proofs.nothing });
+      return this.#proofs.sign<Vote>({
+        type: 'prePrepare',
+        member,
+        view,
+        sequence,
+        digest: this.#proofs.emptyBatchDigest,
+      });
     });
     return this.#sign({
       type: 'newView',
@@ -320,11 +329,11 @@ export class Equivocator extends Archived {
     super();
     const { member, members } = options;
     this.#options = options;
-    this.#proofs = new Proofs({ member, members, window: 0, seals: createSigner(member), rules: PBFT_RULES });
+    this.#proofs = new Proofs({ member, members, window: 0, signer: createSigner(member), rules: PBFT_RULES });
   }
 
   /** Remembers the batches that other members propose. */
-  hear(frame: Uint8Array): void {
+  onFrame(frame: Uint8Array): void {
     const message = tryDecodeFrame(frame);
     if (message?.type === 'proposal') this.#remember(message.prePrepare.digest, message.batch);
   }
@@ -363,7 +372,7 @@ export class Equivocator extends Archived {
 
   /** Returns the same vote for another batch. */
   #voteFor(batch: readonly Request[], vote: Vote): Vote {
-    return this.#proofs.sign<Vote>({ ...vote, digest: this.#proofs.digestOf(batch) });
+    return this.#proofs.sign<Vote>({ ...vote, digest: this.#proofs.digestBatch(batch) });
   }
 
   /** Returns a single request of the batch. Consecutive correct members get different ones. */

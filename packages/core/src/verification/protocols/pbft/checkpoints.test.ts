@@ -4,7 +4,7 @@ import { CLIENT, MS, PbftCluster } from './manual-cluster.ts';
 
 function writeRange(cluster: PbftCluster, from: number, to: number): void {
   for (let i = from; i <= to; i++) {
-    cluster.tell(cluster.request(CLIENT + (i % 5), i, `key ${i % 7}`, i), [1]);
+    cluster.broadcast(cluster.request(CLIENT + (i % 5), i, `key ${i % 7}`, i), [1]);
     cluster.run(MS);
   }
 }
@@ -12,17 +12,20 @@ function writeRange(cluster: PbftCluster, from: number, to: number): void {
 describe('PBFT, checkpoints (§4.3)', () => {
   it('a checkpoint is stable when three of four members have the same state, and not before (B6, PB17)', () => {
     const cluster = new PbftCluster(4, { byzantine: [1] });
-    cluster.cut = () => true;
+    cluster.shouldDrop = () => true;
     for (let sequence = 1; sequence <= 4; sequence++) {
       const batch = [cluster.request(CLIENT, sequence, 'x', sequence)];
-      const digest = cluster.proofs(1).digestOf(batch);
+      const digest = cluster.proofs(1).digestBatch(batch);
       const commits = [1, 3, 4].map((member) =>
         cluster.proofs(member).sign<Vote>({ type: 'commit', member, view: 0, sequence, digest }),
       );
-      for (const id of [2, 3]) cluster.hand(id, { type: 'committed', commits, batch });
+      for (const id of [2, 3]) cluster.deliverTo(id, { type: 'committed', commits, batch });
     }
     const sendCheckpoint = (member: number, digest: string) => {
-      cluster.hand(2, cluster.proofs(member).sign<Checkpoint>({ type: 'checkpoint', member, sequence: 4, digest }));
+      cluster.deliverTo(
+        2,
+        cluster.proofs(member).sign<Checkpoint>({ type: 'checkpoint', member, sequence: 4, digest }),
+      );
     };
     const digest = cluster.stateDigest(3);
     sendCheckpoint(1, 'other');
@@ -36,12 +39,12 @@ describe('PBFT, checkpoints (§4.3)', () => {
 
   it('a member that missed a stable checkpoint fetches the state from the others in chunks (B6, PB18)', () => {
     const cluster = new PbftCluster(4);
-    cluster.cut = (from, to) => from === 4 || to === 4;
+    cluster.shouldDrop = (from, to) => from === 4 || to === 4;
     writeRange(cluster, 1, 40);
-    cluster.cut = () => false;
+    cluster.shouldDrop = () => false;
     expect(cluster.status(4).executed).toBe(0);
     // Forged content is not accepted as a chunk of the state.
-    cluster.hand(4, { type: 'content', bytes: new Uint8Array(40) });
+    cluster.deliverTo(4, { type: 'content', bytes: new Uint8Array(40) });
     cluster.run(1_000 * MS);
     expect(cluster.status(4)).toMatchObject({ executed: 40, transfers: 1 });
     expect(cluster.pbft(4).state()).toEqual(cluster.pbft(1).state());
@@ -50,19 +53,19 @@ describe('PBFT, checkpoints (§4.3)', () => {
   it('a member that missed only empty batches reaches the checkpoint with its own state (B6, PB18)', () => {
     const cluster = new PbftCluster(4);
     writeRange(cluster, 1, 4);
-    cluster.cut = (from, to) => from === 4 || to === 4;
+    cluster.shouldDrop = (from, to) => from === 4 || to === 4;
     // A new view fills gaps with empty batches, which change nothing.
-    const digest = cluster.proofs(1).digestOf([]);
+    const digest = cluster.proofs(1).digestBatch([]);
     for (let sequence = 5; sequence <= 8; sequence++) {
       const commits = [1, 2, 3].map((member) =>
         cluster.proofs(member).sign<Vote>({ type: 'commit', member, view: 0, sequence, digest }),
       );
-      cluster.tell({ type: 'committed', commits, batch: [] }, [1, 2, 3]);
+      cluster.broadcast({ type: 'committed', commits, batch: [] }, [1, 2, 3]);
     }
     cluster.run(MS);
     expect(cluster.status(1)).toMatchObject({ executed: 8, stable: 8 });
     expect(cluster.status(4)).toMatchObject({ executed: 4, stable: 4 });
-    cluster.cut = () => false;
+    cluster.shouldDrop = () => false;
     cluster.run(300 * MS);
     expect(cluster.status(4)).toMatchObject({ executed: 8, stable: 8, transfers: 1 });
     expect(cluster.pbft(4).state()).toEqual(cluster.pbft(1).state());
@@ -73,24 +76,27 @@ describe('PBFT, checkpoints (§4.3)', () => {
     const proofs = cluster.proofs(1);
     const propose = (sequence: number, timestamp: number, to: readonly number[]) => {
       const batch = [cluster.request(CLIENT, timestamp, 'x', timestamp)];
-      const vote = { type: 'prePrepare', member: 1, view: 0, sequence, digest: proofs.digestOf(batch) } as const;
+      const vote = { type: 'prePrepare', member: 1, view: 0, sequence, digest: proofs.digestBatch(batch) } as const;
       const prePrepare = proofs.sign<Vote>(vote);
-      cluster.tell({ type: 'proposal', prePrepare, batch }, to);
-      cluster.tell(proofs.sign<Vote>({ ...vote, type: 'commit' }), to);
+      cluster.broadcast({ type: 'proposal', prePrepare, batch }, to);
+      cluster.broadcast(proofs.sign<Vote>({ ...vote, type: 'commit' }), to);
       cluster.run(MS);
     };
-    cluster.cut = (from, to) => from === 4 || to === 4;
+    cluster.shouldDrop = (from, to) => from === 4 || to === 4;
     // The test signs the commits of member 4, which is partitioned.
     for (let i = 1; i <= 4; i++) {
-      const digest = proofs.digestOf([cluster.request(CLIENT, i, 'x', i)]);
-      cluster.tell(cluster.proofs(4).sign<Vote>({ type: 'commit', member: 4, view: 0, sequence: i, digest }), [2, 3]);
+      const digest = proofs.digestBatch([cluster.request(CLIENT, i, 'x', i)]);
+      cluster.broadcast(
+        cluster.proofs(4).sign<Vote>({ type: 'commit', member: 4, view: 0, sequence: i, digest }),
+        [2, 3],
+      );
       propose(i, i, [2, 3]);
     }
-    cluster.tell(
+    cluster.broadcast(
       proofs.sign<Checkpoint>({ type: 'checkpoint', member: 1, sequence: 4, digest: cluster.stateDigest(2) }),
       [2, 3],
     );
-    cluster.cut = () => false;
+    cluster.shouldDrop = () => false;
     cluster.run(300 * MS);
     expect(cluster.status(4)).toMatchObject({ executed: 4, transfers: 1 });
     propose(5, 3, [2, 3, 4]);
@@ -117,13 +123,13 @@ describe('PBFT, checkpoints (§4.3)', () => {
     const cluster = new PbftCluster(4);
     writeRange(cluster, 1, 4);
     // Only member 2 receives checkpoints after the one at sequence number 4.
-    cluster.cut = (_, to, { type }) => type === 'checkpoint' && to !== 2;
+    cluster.shouldDrop = (_, to, { type }) => type === 'checkpoint' && to !== 2;
     writeRange(cluster, 5, 19);
     cluster.crash(2);
     cluster.start(2);
     cluster.crash(1);
-    cluster.cut = () => false;
-    cluster.tell(cluster.request(CLIENT + 9, 1, 'x', 99), [2, 3, 4]);
+    cluster.shouldDrop = () => false;
+    cluster.broadcast(cluster.request(CLIENT + 9, 1, 'x', 99), [2, 3, 4]);
     cluster.run(1_500 * MS);
     expect(cluster.answers(CLIENT + 9, 1)).toEqual(new Map([['99', 3]]));
   });

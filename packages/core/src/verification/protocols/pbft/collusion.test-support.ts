@@ -33,18 +33,19 @@ export class Colluders {
     this.#readNewMessages();
     for (const byzantineMember of this.#byzantine) {
       this.#voteForAll(byzantineMember);
-      for (const [view, changes] of [...this.#viewChanges].slice(-3)) this.#sendTwoNewViews(byzantineMember, view, changes);
+      for (const [view, changes] of [...this.#viewChanges].slice(-3))
+        this.#sendTwoNewViews(byzantineMember, view, changes);
       this.#proposeTwice(byzantineMember);
     }
   }
 
   /** Returns a random subset of the correct members. */
-  some(): number[] {
+  randomSubset(): number[] {
     return this.#cluster.ids.filter((id) => !this.#byzantine.includes(id) && this.#randomBelow(3) > 0);
   }
 
   #readNewMessages(): void {
-    for (const { message } of this.#cluster.heard.slice(this.#seenCount)) {
+    for (const { message } of this.#cluster.byzantineInbox.slice(this.#seenCount)) {
       if (message.type === 'prepare' || message.type === 'commit') this.#remember(message);
       if (message.type === 'proposal') this.#remember(message.prePrepare);
       if (message.type === 'newView') for (const vote of message.prePrepares) this.#remember(vote);
@@ -52,7 +53,7 @@ export class Colluders {
       const changes = this.#viewChanges.get(message.view) ?? new Map<number, ViewChange>();
       this.#viewChanges.set(message.view, changes.set(message.member, message));
     }
-    this.#seenCount = this.#cluster.heard.length;
+    this.#seenCount = this.#cluster.byzantineInbox.length;
   }
 
   #remember(vote: Vote): void {
@@ -64,14 +65,14 @@ export class Colluders {
     const proofs = this.#cluster.proofs(member);
     for (const { view, sequence, digest } of this.#recentProposals.values()) {
       for (const type of ['prepare', 'commit'] as const)
-        this.#cluster.tell(proofs.sign<Vote>({ type, member, view, sequence, digest }), this.some());
+        this.#cluster.broadcast(proofs.sign<Vote>({ type, member, view, sequence, digest }), this.randomSubset());
     }
   }
 
   /** Sends two new views built from different quorums, which may contain different prepared batches. */
   #sendTwoNewViews(member: number, view: number, changes: ReadonlyMap<number, ViewChange>): void {
     const proofs = this.#cluster.proofs(member);
-    if (proofs.primaryOf(view) !== member) return;
+    if (proofs.getPrimary(view) !== member) return;
     const emptyViewChange = { type: 'viewChange', view, stable: 0, proof: [], prepared: [] } as const;
     const byzantineViewChanges = this.#byzantine.map((byzantineMember) =>
       this.#cluster.proofs(byzantineMember).sign<ViewChange>({ ...emptyViewChange, member: byzantineMember }),
@@ -79,27 +80,30 @@ export class Colluders {
     for (let attempt = 0; attempt < 2; attempt++) {
       const viewChanges = [...changes.values(), ...byzantineViewChanges];
       while (viewChanges.length > proofs.quorum) viewChanges.splice(this.#randomBelow(viewChanges.length), 1);
-      const { stable, digests } = proofs.beginning(viewChanges);
+      const { stable, digests } = proofs.computeViewStart(viewChanges);
       const prePrepares = digests.map((digest, i) =>
         proofs.sign<Vote>({ type: 'prePrepare', member, view, sequence: stable + 1 + i, digest }),
       );
       for (const vote of prePrepares) this.#remember(vote);
       const newView = proofs.sign<NewView>({ type: 'newView', member, view, viewChanges, prePrepares });
-      this.#cluster.tell(newView, this.some());
+      this.#cluster.broadcast(newView, this.randomSubset());
     }
   }
 
   #proposeTwice(member: number): void {
     const proofs = this.#cluster.proofs(member);
     const highestView = [...this.#recentProposals.values()].reduce((max, { view }) => Math.max(max, view), 0);
-    const highestSequence = [...this.#recentProposals.values()].reduce((max, { sequence }) => Math.max(max, sequence), 1);
-    for (const view of [highestView, highestView + 1].filter((each) => proofs.primaryOf(each) === member)) {
+    const highestSequence = [...this.#recentProposals.values()].reduce(
+      (max, { sequence }) => Math.max(max, sequence),
+      1,
+    );
+    for (const view of [highestView, highestView + 1].filter((each) => proofs.getPrimary(each) === member)) {
       for (const sequence of [highestSequence, highestSequence + 1, highestSequence, highestSequence + 1]) {
         const batch = [this.#cluster.request(CLIENT + 1, ++this.#requestCount, 'x', this.#requestCount)];
-        const digest = proofs.digestOf(batch);
+        const digest = proofs.digestBatch(batch);
         const prePrepare = proofs.sign<Vote>({ type: 'prePrepare', member, view, sequence, digest });
         this.#remember(prePrepare);
-        this.#cluster.tell({ type: 'proposal', prePrepare, batch }, this.some());
+        this.#cluster.broadcast({ type: 'proposal', prePrepare, batch }, this.randomSubset());
       }
     }
   }

@@ -19,27 +19,27 @@ function performRandomAction(
   switch (randomBelow(7)) {
     case 0: {
       const lossInFifths = 1 + randomBelow(4);
-      cluster.cut = () => randomBelow(5) < lossInFifths;
+      cluster.shouldDrop = () => randomBelow(5) < lossInFifths;
       return;
     }
     case 1:
-      cluster.cut = () => false;
+      cluster.shouldDrop = () => false;
       return;
     case 2: {
       const side = randomSubset();
-      cluster.cut = (from, to) => side.includes(from) !== side.includes(to);
+      cluster.shouldDrop = (from, to) => side.includes(from) !== side.includes(to);
       return;
     }
     case 3:
       cluster.crash(id);
       return cluster.start(id);
     case 4:
-      if (cluster.slow.has(id)) cluster.sync(id);
-      else cluster.slow.add(id);
+      if (cluster.stalledDisks.has(id)) cluster.sync(id);
+      else cluster.stalledDisks.add(id);
       return;
     default: {
       const timestamp = 1 + Math.floor(cluster.nowUs);
-      return cluster.tell(cluster.request(CLIENT + 2 + randomBelow(3), timestamp, 'x', timestamp), randomSubset());
+      return cluster.broadcast(cluster.request(CLIENT + 2 + randomBelow(3), timestamp, 'x', timestamp), randomSubset());
     }
   }
 }
@@ -57,22 +57,23 @@ function runSchedule(seed: number, size: number, rules: Partial<PbftRules> = {})
   const findDisagreement = (): string | null => {
     for (const id of correctMembers) {
       for (const [sequence, digest] of cluster.members.get(id)?.executed ?? []) {
-        if ((digestBySequence.get(sequence) ?? digest) !== digest) return `schedule ${seed}: two batches at ${sequence}`;
+        if ((digestBySequence.get(sequence) ?? digest) !== digest)
+          return `schedule ${seed}: two batches at ${sequence}`;
         digestBySequence.set(sequence, digest);
       }
     }
     return null;
   };
   for (let step = 0; step < STEPS; step++) {
-    performRandomAction(cluster, correctMembers, () => colluders.some(), randomBelow);
+    performRandomAction(cluster, correctMembers, () => colluders.randomSubset(), randomBelow);
     colluders.act();
     cluster.run(([1, 20, 100, 500][randomBelow(4)] as number) * MS);
     const disagreement = findDisagreement();
     if (disagreement !== null) return disagreement;
   }
-  cluster.cut = () => false;
-  for (const id of [...cluster.slow]) cluster.sync(id);
-  cluster.tell(cluster.request(CLIENT, 1, 'last', 1));
+  cluster.shouldDrop = () => false;
+  for (const id of [...cluster.stalledDisks]) cluster.sync(id);
+  cluster.broadcast(cluster.request(CLIENT, 1, 'last', 1));
   cluster.run(120_000 * MS);
   const executedCounts = new Set(correctMembers.map((id) => cluster.status(id).executed));
   const isServed = cluster.answers(CLIENT, 1).get('1') === correctMembers.length && executedCounts.size === 1;

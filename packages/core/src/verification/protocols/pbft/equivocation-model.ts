@@ -93,7 +93,7 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
     this.#byzantineProofs = new Proofs({
       member: BYZANTINE,
       members: MEMBERS,
-      seals: createSigner(BYZANTINE),
+      signer: createSigner(BYZANTINE),
       window: WINDOW,
       rules: this.#rules,
     });
@@ -113,7 +113,7 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
     const isReached = (view: number, batch: readonly Request[]) => (state: EquivocationState) =>
       state.locals.some((local) => {
         const { executed, view: at } = this.#locals.at(local);
-        return at === view && executed === this.#byzantineProofs.digestOf(batch);
+        return at === view && executed === this.#byzantineProofs.digestBatch(batch);
       });
     this.sometimes = [
       { name: 'the request is executed in the first view', reached: isReached(0, [request()]) },
@@ -193,7 +193,7 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
   }
 
   #byzantineMessagesFor(batch: readonly Request[]): PbftMessage[] {
-    const digest = this.#byzantineProofs.digestOf(batch);
+    const digest = this.#byzantineProofs.digestBatch(batch);
     const vote = (type: Vote['type'], view: number): Vote =>
       this.#byzantineProofs.sign<Vote>({ type, member: BYZANTINE, view, sequence: SEQUENCE, digest });
     const later = this.#options.viewChange === false ? [] : [vote('prepare', 1), vote('commit', 1)];

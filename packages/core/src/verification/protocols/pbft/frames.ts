@@ -62,7 +62,8 @@ export function createSigner(signer: number): Signer {
   return {
     digest: hashOf,
     sign: (bytes) => computeSignature(signer, bytes),
-    verify: (signerId, bytes, signature) => signature.length === SIGNATURE_BYTES && keyedHash(signerId, bytes).isSavedIn(signature),
+    verify: (signerId, bytes, signature) =>
+      signature.length === SIGNATURE_BYTES && keyedHash(signerId, bytes).isSavedIn(signature),
   };
 }
 

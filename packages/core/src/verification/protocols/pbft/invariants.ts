@@ -67,10 +67,14 @@ export class PbftInvariants extends Archived {
     const previous = this.#batches.get(sequence);
     this.#batches.set(sequence, digest);
     if (previous !== undefined && previous !== digest)
-      this.#reportViolation('Agreement', `member ${member} executes another batch at ${sequence} than a correct member did`, {
-        members: [member],
-        index: sequence,
-      });
+      this.#reportViolation(
+        'Agreement',
+        `member ${member} executes another batch at ${sequence} than a correct member did`,
+        {
+          members: [member],
+          index: sequence,
+        },
+      );
     for (const { client, timestamp, result } of requests) {
       const name = `${client}:${timestamp}`;
       const execution = this.#requests.get(name);
@@ -84,16 +88,20 @@ export class PbftInvariants extends Archived {
   }
 
   /** Called when a client accepts a result. */
-  onBelieved(client: number, timestamp: number, result: Uint8Array): void {
+  onResultAccepted(client: number, timestamp: number, result: Uint8Array): void {
     this.#count('answers', 1);
     const execution = this.#requests.get(`${client}:${timestamp}`);
     if (execution?.result !== text(result))
-      this.#reportViolation('Honest answers', `a client believes ${text(result)}, which no correct member has given it`);
+      this.#reportViolation(
+        'Honest answers',
+        `a client believes ${text(result)}, which no correct member has given it`,
+      );
   }
 
   /** Called when a frame leaves a member. */
-  onSaid(member: number, frame: Uint8Array): void {
-    if (frame === this.#lastCheckedFrame || !this.isCorrect(member) || !VOTE_FRAME_TYPES.has(frame[0] as number)) return;
+  onFrameSent(member: number, frame: Uint8Array): void {
+    if (frame === this.#lastCheckedFrame || !this.isCorrect(member) || !VOTE_FRAME_TYPES.has(frame[0] as number))
+      return;
     this.#lastCheckedFrame = frame;
     for (const vote of extractVotes(decodeFrame(frame))) {
       if (vote.member !== member) continue;

@@ -50,7 +50,7 @@ export interface PbftClusterSettings extends Partial<Omit<PbftOptions, 'rules' |
   /** Members that run no code. The test sends their messages. */
   readonly byzantine?: readonly number[];
   /** Returns the member list with which a member is started. */
-  readonly listOf?: (id: number) => readonly number[];
+  readonly getMemberList?: (id: number) => readonly number[];
 }
 
 /** A PBFT cluster that a test controls step by step. */
@@ -66,14 +66,14 @@ export class PbftCluster {
     readonly result: string;
   }[] = [];
   /** Return true to drop a message. */
-  cut: (from: number, to: number, message: PbftMessage) => boolean = () => false;
-  /** Return true to hold a message in `kept` until the test releases it. */
-  keep: (from: number, to: number, message: PbftMessage) => boolean = () => false;
-  kept: Envelope[] = [];
+  shouldDrop: (from: number, to: number, message: PbftMessage) => boolean = () => false;
+  /** Return true to hold a message in `heldMessages` until the test releases it. */
+  shouldHold: (from: number, to: number, message: PbftMessage) => boolean = () => false;
+  heldMessages: Envelope[] = [];
   /** Messages that reached the members in `byzantine`. */
-  heard: Envelope[] = [];
+  byzantineInbox: Envelope[] = [];
   /** Members whose disks are stalled: no write completes until `sync`. */
-  readonly slow = new Set<number>();
+  readonly stalledDisks = new Set<number>();
   nowUs = 0;
   /** Called after a member has handled a message, or a timer (`input` is then null). */
   onHandled: (member: number, input: Omit<Envelope, 'to'> | null) => void = () => {};
@@ -89,9 +89,9 @@ export class PbftCluster {
 
   /** Returns the signing helpers of a member, with only its own key. */
   proofs(member: number, rules: Partial<PbftRules> = {}): Proofs {
-    const seals = createSigner(member);
+    const signer = createSigner(member);
     const window = this.#settings.shape?.window ?? 16;
-    return new Proofs({ member, members: this.ids, seals, window, rules: { ...PBFT_RULES, ...rules } });
+    return new Proofs({ member, members: this.ids, signer, window, rules: { ...PBFT_RULES, ...rules } });
   }
 
   pbft(id: number): Pbft {
@@ -114,7 +114,7 @@ export class PbftCluster {
   /** Starts a member with what its disk holds. */
   start(id: number): void {
     const log = this.members.get(id)?.log ?? [];
-    const { rules, byzantine: _, listOf = () => this.ids, shape, timing, ...settings } = this.#settings;
+    const { rules, byzantine: _, getMemberList = () => this.ids, shape, timing, ...settings } = this.#settings;
     const pbft = new Pbft(
       {
         seals: createSigner(id),
@@ -123,7 +123,7 @@ export class PbftCluster {
         timing: { viewTimeoutUs: 400 * MS, statusUs: 50 * MS, ...timing },
         ...settings,
         member: id,
-        members: listOf(id),
+        members: getMemberList(id),
         rules: { ...PBFT_RULES, ...rules },
       },
       { put: (effect) => this.#onEffect(id, effect) },
@@ -155,7 +155,7 @@ export class PbftCluster {
   }
 
   /** Delivers a message to one member immediately, bypassing the network. */
-  hand(to: number, message: PbftMessage, from = 0): void {
+  deliverTo(to: number, message: PbftMessage, from = 0): void {
     const member = this.#member(to);
     if (!member.alive) return;
     member.pbft.step(this.nowUs, { type: 'receive', from, message: roundTrip(message) as PbftMessage });
@@ -165,8 +165,8 @@ export class PbftCluster {
   }
 
   /** Delivers a message to the members in `to`, by default all running ones. */
-  tell(message: PbftMessage, to: readonly number[] = this.ids, from = 0): void {
-    for (const id of to) if (this.members.has(id)) this.hand(id, message, from);
+  broadcast(message: PbftMessage, to: readonly number[] = this.ids, from = 0): void {
+    for (const id of to) if (this.members.has(id)) this.deliverTo(id, message, from);
   }
 
   /** Returns how many distinct members have replied with each result. */
@@ -210,13 +210,13 @@ export class PbftCluster {
   }
 
   release(): void {
-    this.#inFlight.push(...this.kept);
-    this.kept = [];
+    this.#inFlight.push(...this.heldMessages);
+    this.heldMessages = [];
     this.deliver();
   }
 
   sync(id: number): void {
-    this.slow.delete(id);
+    this.stalledDisks.delete(id);
     this.#flush(id);
     this.deliver();
   }
@@ -227,8 +227,8 @@ export class PbftCluster {
 
   #arrive(envelope: Envelope): void {
     const { from, to, message } = envelope;
-    if (this.#isByzantine(to)) this.heard.push(envelope);
-    else this.hand(to, message, from);
+    if (this.#isByzantine(to)) this.byzantineInbox.push(envelope);
+    else this.deliverTo(to, message, from);
   }
 
   #onEffect(id: number, effect: PbftEffect): void {
@@ -252,7 +252,7 @@ export class PbftCluster {
   /** Completes the member's writes unless its disk is slow, and sends the messages that waited for them. */
   #flush(id: number): void {
     const member = this.#member(id);
-    while (member.alive && !this.slow.has(id) && member.unsynced.length > 0) {
+    while (member.alive && !this.stalledDisks.has(id) && member.unsynced.length > 0) {
       const written = member.unsynced;
       for (const { bytes } of written) {
         if (decodePbftRecord(bytes).type === 'image') member.log = [];
@@ -272,8 +272,8 @@ export class PbftCluster {
 
   #send(envelope: Envelope): void {
     const { from, to, message } = envelope;
-    if (this.cut(from, to, message)) return;
-    if (this.keep(from, to, message)) this.kept.push(envelope);
+    if (this.shouldDrop(from, to, message)) return;
+    if (this.shouldHold(from, to, message)) this.heldMessages.push(envelope);
     else this.#inFlight.push(envelope);
   }
 

@@ -6,7 +6,7 @@ import { CLIENT, MS, PbftCluster } from './manual-cluster.ts';
 function proposal(cluster: PbftCluster, member: number, view: number, sequence: number, values: readonly number[]) {
   const proofs = cluster.proofs(member);
   const batch = values.map((value) => cluster.request(CLIENT + value, 1, 'x', value));
-  const digest = proofs.digestOf(batch);
+  const digest = proofs.digestBatch(batch);
   const prePrepare = proofs.sign<Vote>({ type: 'prePrepare', member, view, sequence, digest });
   return { type: 'proposal', prePrepare, batch } as const satisfies PbftMessage;
 }
@@ -18,7 +18,7 @@ function vote(cluster: PbftCluster, member: number, type: Vote['type'], { view, 
 describe('PBFT, the normal case (§4.2)', () => {
   it('all members execute the same requests in the same order, and each answers the client (PB1)', () => {
     const cluster = new PbftCluster(4);
-    for (let i = 1; i <= 10; i++) cluster.tell(cluster.request(CLIENT + i, 1, 'x', i), [1]);
+    for (let i = 1; i <= 10; i++) cluster.broadcast(cluster.request(CLIENT + i, 1, 'x', i), [1]);
     cluster.run(10 * MS);
     for (const id of cluster.ids) expect(cluster.status(id)).toMatchObject({ view: 0, waiting: 0 });
     expect(new Set(cluster.ids.map((id) => cluster.pbft(id).state().join())).size).toBe(1);
@@ -28,11 +28,11 @@ describe('PBFT, the normal case (§4.2)', () => {
   it('an equivocating primary cannot make two members execute different batches (B1, PB2)', () => {
     const cluster = new PbftCluster(4, { byzantine: [1] });
     const [one, other] = [proposal(cluster, 1, 0, 1, [1]), proposal(cluster, 1, 0, 1, [2])];
-    cluster.hand(2, one);
-    cluster.hand(3, other);
-    cluster.hand(4, other);
+    cluster.deliverTo(2, one);
+    cluster.deliverTo(3, other);
+    cluster.deliverTo(4, other);
     // The Byzantine primary sends commits for both batches to all members.
-    for (const { prePrepare } of [one, other]) cluster.tell(vote(cluster, 1, 'commit', prePrepare));
+    for (const { prePrepare } of [one, other]) cluster.broadcast(vote(cluster, 1, 'commit', prePrepare));
     cluster.run(3_000 * MS);
     const [first, ...rest] = [2, 3, 4].map((id) => cluster.digestAt(id, 1));
     expect(first).not.toBeNull();
@@ -43,23 +43,23 @@ describe('PBFT, the normal case (§4.2)', () => {
   it('a member accepts only the first proposal for a sequence number, even after a power loss (B1, PB2)', () => {
     const cluster = new PbftCluster(4, { byzantine: [1] });
     const [one, other] = [proposal(cluster, 1, 0, 1, [1]), proposal(cluster, 1, 0, 1, [2])];
-    cluster.hand(2, one);
-    cluster.hand(2, other);
+    cluster.deliverTo(2, one);
+    cluster.deliverTo(2, other);
     cluster.crash(2);
     cluster.start(2);
-    cluster.hand(2, other);
+    cluster.deliverTo(2, other);
     cluster.run(100 * MS);
-    const prepares = cluster.heard.filter(({ from, message }) => from === 2 && message.type === 'prepare');
+    const prepares = cluster.byzantineInbox.filter(({ from, message }) => from === 2 && message.type === 'prepare');
     expect(new Set(prepares.map(({ message }) => (message as Vote).digest))).toEqual(new Set([one.prePrepare.digest]));
   });
 
   it('a member sends nothing before the records on which it is based are durable (PB3)', () => {
     const cluster = new PbftCluster(4);
-    cluster.slow.add(1);
-    cluster.tell(cluster.request(CLIENT, 1, 'x', 1), [1]);
+    cluster.stalledDisks.add(1);
+    cluster.broadcast(cluster.request(CLIENT, 1, 'x', 1), [1]);
     cluster.run(MS);
     expect(cluster.status(2).highest).toBe(0);
-    cluster.slow.add(2);
+    cluster.stalledDisks.add(2);
     cluster.sync(1);
     expect(cluster.ids.map((id) => cluster.status(id).executed)).toEqual([1, 1, 1, 1]);
     expect(cluster.answers(CLIENT, 1)).toEqual(new Map([['1', 3]]));
@@ -69,12 +69,12 @@ describe('PBFT, the normal case (§4.2)', () => {
 
   it('a member counts its own commit only after the prepare certificate is durable (PB3)', () => {
     const cluster = new PbftCluster(4, { byzantine: [1] });
-    cluster.cut = () => true;
+    cluster.shouldDrop = () => true;
     const { prePrepare, batch } = proposal(cluster, 1, 0, 1, [1]);
-    cluster.hand(2, { type: 'proposal', prePrepare, batch });
-    cluster.slow.add(2);
+    cluster.deliverTo(2, { type: 'proposal', prePrepare, batch });
+    cluster.stalledDisks.add(2);
     for (const type of ['prepare', 'commit'] as const)
-      for (const member of [3, 4]) cluster.hand(2, vote(cluster, member, type, prePrepare));
+      for (const member of [3, 4]) cluster.deliverTo(2, vote(cluster, member, type, prePrepare));
     expect(cluster.status(2).executed).toBe(0);
     cluster.sync(2);
     expect(cluster.status(2).executed).toBe(1);
@@ -82,38 +82,38 @@ describe('PBFT, the normal case (§4.2)', () => {
 
   it('duplicate votes of one member count once, and votes for other digests do not count (B4, PB4)', () => {
     const cluster = new PbftCluster(4, { byzantine: [1] });
-    cluster.cut = () => true;
+    cluster.shouldDrop = () => true;
     const { prePrepare, batch } = proposal(cluster, 1, 0, 1, [1]);
-    cluster.hand(2, { type: 'proposal', prePrepare, batch });
+    cluster.deliverTo(2, { type: 'proposal', prePrepare, batch });
     const own = vote(cluster, 1, 'commit', prePrepare);
-    cluster.hand(2, { type: 'committed', commits: [own, own, own], batch });
+    cluster.deliverTo(2, { type: 'committed', commits: [own, own, own], batch });
     for (const member of [1, 3, 4])
-      cluster.hand(2, vote(cluster, member, 'commit', { ...prePrepare, digest: `other ${member}` }));
-    cluster.hand(2, own);
+      cluster.deliverTo(2, vote(cluster, member, 'commit', { ...prePrepare, digest: `other ${member}` }));
+    cluster.deliverTo(2, own);
     expect(cluster.status(2).executed).toBe(0);
     const others = [3, 4].map((member) => vote(cluster, member, 'commit', { ...prePrepare, view: 1 }));
-    for (const commit of others) cluster.hand(2, commit);
+    for (const commit of others) cluster.deliverTo(2, commit);
     expect(cluster.status(2).executed).toBe(0);
   });
 
   it('a commit certificate of three members is accepted in any view (PB4)', () => {
     const cluster = new PbftCluster(4, { byzantine: [1] });
     const { prePrepare, batch } = proposal(cluster, 1, 0, 1, [1]);
-    cluster.cut = () => true;
+    cluster.shouldDrop = () => true;
     const commits = [1, 3, 4].map((member) => vote(cluster, member, 'commit', prePrepare));
-    cluster.hand(2, { type: 'committed', commits: commits.slice(1), batch });
+    cluster.deliverTo(2, { type: 'committed', commits: commits.slice(1), batch });
     expect(cluster.status(2).executed).toBe(0);
-    cluster.hand(2, { type: 'committed', commits, batch });
+    cluster.deliverTo(2, { type: 'committed', commits, batch });
     expect(cluster.status(2).executed).toBe(1);
   });
 
   it('a primary cannot exhaust the sequence numbers: members ignore proposals beyond the window (B5, PB5)', () => {
     const cluster = new PbftCluster(4, { byzantine: [1] });
-    for (const sequence of [17, 18, 1_000_000]) cluster.tell(proposal(cluster, 1, 0, sequence, [1]));
+    for (const sequence of [17, 18, 1_000_000]) cluster.broadcast(proposal(cluster, 1, 0, sequence, [1]));
     expect([2, 3, 4].map((id) => cluster.status(id).highest)).toEqual([0, 0, 0]);
     // The last sequence number in the window. The next view fills the gap with empty batches and continues after it.
-    cluster.tell(proposal(cluster, 1, 0, 16, [2]));
-    cluster.tell(cluster.request(CLIENT, 1, 'x', 7));
+    cluster.broadcast(proposal(cluster, 1, 0, 16, [2]));
+    cluster.broadcast(cluster.request(CLIENT, 1, 'x', 7));
     cluster.run(3_000 * MS);
     expect(cluster.answers(CLIENT, 1)).toEqual(new Map([['7', 3]]));
     expect(cluster.status(2).executed).toBeGreaterThan(16);
@@ -124,8 +124,8 @@ describe('PBFT, the normal case (§4.2)', () => {
     const proofs = cluster.proofs(1);
     const signed = cluster.request(CLIENT, 1, 'x', 1);
     const batch = [signed, { ...signed, client: CLIENT + 1 }];
-    const vote = { type: 'prePrepare', member: 1, view: 0, sequence: 1, digest: proofs.digestOf(batch) } as const;
-    cluster.tell({ type: 'proposal', prePrepare: proofs.sign<Vote>(vote), batch });
+    const vote = { type: 'prePrepare', member: 1, view: 0, sequence: 1, digest: proofs.digestBatch(batch) } as const;
+    cluster.broadcast({ type: 'proposal', prePrepare: proofs.sign<Vote>(vote), batch });
     expect([2, 3, 4].map((id) => cluster.status(id).highest)).toEqual([0, 0, 0]);
   });
 
@@ -135,13 +135,13 @@ describe('PBFT, the normal case (§4.2)', () => {
     const proofs = cluster.proofs(1);
     for (const sequence of [1, 2]) {
       const batch = [request, request];
-      const vote = { type: 'prePrepare', member: 1, view: 0, sequence, digest: proofs.digestOf(batch) } as const;
-      cluster.tell({ type: 'proposal', prePrepare: proofs.sign<Vote>(vote), batch });
+      const vote = { type: 'prePrepare', member: 1, view: 0, sequence, digest: proofs.digestBatch(batch) } as const;
+      cluster.broadcast({ type: 'proposal', prePrepare: proofs.sign<Vote>(vote), batch });
     }
     cluster.run(MS);
     expect(cluster.status(2).executed).toBe(2);
     const before = cluster.replies.length;
-    cluster.tell(request);
+    cluster.broadcast(request);
     cluster.run(MS);
     expect(cluster.replies.length).toBe(before + 3);
     expect(cluster.executions.map(({ member }) => member).sort()).toEqual([2, 3, 4]);
@@ -150,31 +150,33 @@ describe('PBFT, the normal case (§4.2)', () => {
   it('the largest requests are executed, even after others in the same batch', () => {
     const cluster = new PbftCluster(4);
     const MIB = 1_024 * 1_024;
-    cluster.cut = (_, to) => to === 1;
+    cluster.shouldDrop = (_, to) => to === 1;
     const sizes = [0.4 * MIB, 2.7 * MIB];
     for (const [i, size] of sizes.entries())
-      cluster.tell(cluster.request(CLIENT + i, 1, 'k'.repeat(size), 1), [2, 3, 4]);
-    cluster.cut = () => false;
+      cluster.broadcast(cluster.request(CLIENT + i, 1, 'k'.repeat(size), 1), [2, 3, 4]);
+    cluster.shouldDrop = () => false;
     cluster.run(3_000 * MS);
     expect(sizes.map((_, i) => cluster.answers(CLIENT + i, 1).size)).toEqual([1, 1]);
   });
 
   it('members that were given the same member list in different orders agree on the primary', () => {
-    const cluster = new PbftCluster(4, { listOf: (id) => [id, ...[1, 2, 3, 4].filter((other) => other !== id)] });
-    cluster.tell(cluster.request(CLIENT, 1, 'x', 1), [1]);
+    const cluster = new PbftCluster(4, {
+      getMemberList: (id) => [id, ...[1, 2, 3, 4].filter((other) => other !== id)],
+    });
+    cluster.broadcast(cluster.request(CLIENT, 1, 'x', 1), [1]);
     cluster.run(MS);
     expect(cluster.answers(CLIENT, 1)).toEqual(new Map([['1', 4]]));
   });
 
   it("reads are ordered like writes, never served from one member's local state (B11, PB8)", () => {
     const cluster = new PbftCluster(4);
-    cluster.cut = (_, to) => to === 4;
-    cluster.tell(cluster.request(CLIENT, 1, 'x', 1), [1]);
+    cluster.shouldDrop = (_, to) => to === 4;
+    cluster.broadcast(cluster.request(CLIENT, 1, 'x', 1), [1]);
     cluster.run(MS);
-    cluster.tell(cluster.request(CLIENT + 1, 1, 'x', null), [4]);
+    cluster.broadcast(cluster.request(CLIENT + 1, 1, 'x', null), [4]);
     expect(cluster.answers(CLIENT + 1, 1).size).toBe(0);
     cluster.run(20 * MS);
-    cluster.cut = () => false;
+    cluster.shouldDrop = () => false;
     cluster.run(200 * MS);
     expect(cluster.answers(CLIENT + 1, 1)).toEqual(new Map([['1', 4]]));
   });

@@ -11,22 +11,22 @@ const isCommit = (_: number, __: number, { type }: PbftMessage): boolean => type
 describe('PBFT, messages in an unlikely order', () => {
   it('a proposal that arrives after its commits is executed immediately (PB1)', () => {
     const cluster = new PbftCluster(4);
-    cluster.keep = (_, to, { type }) => to === 3 && type === 'proposal';
-    cluster.tell(cluster.request(CLIENT, 1, 'x', 1), [1]);
+    cluster.shouldHold = (_, to, { type }) => to === 3 && type === 'proposal';
+    cluster.broadcast(cluster.request(CLIENT, 1, 'x', 1), [1]);
     cluster.run(MS);
     expect(cluster.status(3).executed).toBe(0);
-    cluster.cut = () => true;
+    cluster.shouldDrop = () => true;
     cluster.release();
     expect(cluster.status(3).executed).toBe(1);
   });
 
   it('a request that one member has executed in a view is ordered again in the next, but not executed again (PB7)', () => {
     const cluster = new PbftCluster(4);
-    cluster.cut = (_, to, { type }) => type === 'commit' && to !== 2;
-    cluster.tell(cluster.request(CLIENT, 1, 'x', 1), [1]);
+    cluster.shouldDrop = (_, to, { type }) => type === 'commit' && to !== 2;
+    cluster.broadcast(cluster.request(CLIENT, 1, 'x', 1), [1]);
     cluster.run(MS);
     cluster.crash(1);
-    cluster.cut = (_, __, { type }) => type === 'committed';
+    cluster.shouldDrop = (_, __, { type }) => type === 'committed';
     cluster.run(1_000 * MS);
     expect([2, 3, 4].map((id) => cluster.status(id))).toMatchObject([
       { executed: 1 },
@@ -36,13 +36,13 @@ describe('PBFT, messages in an unlikely order', () => {
     expect(cluster.executions.map(({ member }) => member).sort()).toEqual([2, 3, 4]);
   });
 
-  it("recovers if the next primary loses power before its own view change is durable (PB14)", () => {
+  it('recovers if the next primary loses power before its own view change is durable (PB14)', () => {
     const cluster = new PbftCluster(4, { byzantine: [1] });
-    cluster.tell(cluster.request(CLIENT, 1, 'x', 1));
-    cluster.slow.add(2);
+    cluster.broadcast(cluster.request(CLIENT, 1, 'x', 1));
+    cluster.stalledDisks.add(2);
     cluster.run(420 * MS);
     cluster.crash(2);
-    cluster.slow.delete(2);
+    cluster.stalledDisks.delete(2);
     cluster.start(2);
     expect(cluster.status(2).view).toBe(0);
     cluster.run(1_500 * MS);
@@ -51,17 +51,18 @@ describe('PBFT, messages in an unlikely order', () => {
 
   it('a member that loses power in a new view still fetches a batch that the view carried over (PB15)', () => {
     const cluster = new PbftCluster(4);
-    cluster.cut = (from, to, message) => isCommit(from, to, message) || (to === 3 && message.type === 'proposal');
-    cluster.tell(cluster.request(CLIENT, 1, 'x', 1), [1]);
+    cluster.shouldDrop = (from, to, message) =>
+      isCommit(from, to, message) || (to === 3 && message.type === 'proposal');
+    cluster.broadcast(cluster.request(CLIENT, 1, 'x', 1), [1]);
     cluster.run(MS);
     cluster.crash(1);
-    cluster.cut = (_, to, { type }) => to === 3 && ['proposal', 'committed', 'content'].includes(type);
-    cluster.tell(cluster.request(CLIENT + 1, 1, 'y', 2), [2, 4]);
+    cluster.shouldDrop = (_, to, { type }) => to === 3 && ['proposal', 'committed', 'content'].includes(type);
+    cluster.broadcast(cluster.request(CLIENT + 1, 1, 'y', 2), [2, 4]);
     while (!(cluster.status(3).view === 1 && cluster.status(3).active)) cluster.run(MS);
     cluster.crash(3);
     cluster.start(3);
     expect(cluster.status(3)).toMatchObject({ view: 1, active: true, executed: 0 });
-    cluster.cut = (_, to, { type }) => to === 3 && ['proposal', 'committed'].includes(type);
+    cluster.shouldDrop = (_, to, { type }) => to === 3 && ['proposal', 'committed'].includes(type);
     cluster.run(300 * MS);
     expect(cluster.digestAt(3, 1)).toBe(cluster.digestAt(2, 1));
   });
@@ -70,18 +71,18 @@ describe('PBFT, messages in an unlikely order', () => {
     const cluster = new PbftCluster(4);
     const write = (from: number, to: number): void => {
       for (let i = from; i <= to; i++) {
-        cluster.tell(cluster.request(CLIENT + (i % 5), i, `key ${i % 7}`, i), [1]);
+        cluster.broadcast(cluster.request(CLIENT + (i % 5), i, `key ${i % 7}`, i), [1]);
         cluster.run(MS);
       }
     };
-    cluster.cut = (from, to) => from === 4 || to === 4;
+    cluster.shouldDrop = (from, to) => from === 4 || to === 4;
     write(1, 12);
-    cluster.cut = (_, to, { type }) => to === 4 && type === 'committed';
-    cluster.keep = (_, to, { type }) => to === 4 && type === 'content';
+    cluster.shouldDrop = (_, to, { type }) => to === 4 && type === 'committed';
+    cluster.shouldHold = (_, to, { type }) => to === 4 && type === 'content';
     cluster.run(200 * MS);
-    expect(cluster.kept.length).toBeGreaterThan(0);
+    expect(cluster.heldMessages.length).toBeGreaterThan(0);
     write(13, 24);
-    cluster.keep = () => false;
+    cluster.shouldHold = () => false;
     cluster.release();
     cluster.run(500 * MS);
     expect(cluster.status(4)).toMatchObject({ executed: 24, stable: 24 });
@@ -95,7 +96,7 @@ describe('PBFT, messages in an unlikely order', () => {
       const unsigned = { type: 'request', client: CLIENT, timestamp: 1, operation } as const;
       return { ...unsigned, signature: createSigner(CLIENT).sign(contentOf(unsigned)) };
     };
-    for (const id of [4, 3, 2, 1]) cluster.tell(request(id), [id]);
+    for (const id of [4, 3, 2, 1]) cluster.broadcast(request(id), [id]);
     cluster.run(1_000 * MS);
     expect(cluster.answers(CLIENT, 1).size).toBe(1);
     expect(cluster.ids.map((id) => cluster.status(id))).toMatchObject(cluster.ids.map(() => ({ view: 0, waiting: 0 })));

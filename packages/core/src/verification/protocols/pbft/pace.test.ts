@@ -14,11 +14,11 @@ describe('PBFT, slow primaries', () => {
   const measureRequestMs = (proposalDelayMs: number, syncMs = 0): number => {
     const startUs = cluster.nowUs;
     const executedBefore = cluster.status(2).executed;
-    cluster.keep = (from, _, { type }) => from === 1 && type === 'proposal';
-    cluster.tell(cluster.request(CLIENT, ++timestamp, 'x', timestamp));
+    cluster.shouldHold = (from, _, { type }) => from === 1 && type === 'proposal';
+    cluster.broadcast(cluster.request(CLIENT, ++timestamp, 'x', timestamp));
     cluster.run(proposalDelayMs * MS);
-    cluster.keep = () => false;
-    if (syncMs > 0) for (const id of [2, 3, 4]) cluster.slow.add(id);
+    cluster.shouldHold = () => false;
+    if (syncMs > 0) for (const id of [2, 3, 4]) cluster.stalledDisks.add(id);
     cluster.release();
     if (syncMs > 0) cluster.run(syncMs * MS);
     for (const id of [2, 3, 4]) cluster.sync(id);
@@ -30,7 +30,7 @@ describe('PBFT, slow primaries', () => {
     const durationsMs = Array.from({ length: 10 }, () => measureRequestMs(380));
     expect(durationsMs.slice(0, 5).every((ms) => ms >= 380)).toBe(true);
     expect(cluster.ids.map((id) => cluster.status(id).view)).toEqual([1, 1, 1, 1]);
-    cluster.tell(cluster.request(CLIENT, ++timestamp, 'x', timestamp));
+    cluster.broadcast(cluster.request(CLIENT, ++timestamp, 'x', timestamp));
     cluster.run(MS);
     expect(cluster.answers(CLIENT, timestamp).size).toBe(1);
   });

@@ -5,7 +5,7 @@ import { PbftHost } from '../../../driver/pbft/host.ts';
 import type { DiskResult, World } from '../../../world/world.ts';
 import type { Answer, Control, Environment, Process } from '../../simulation/protocol.ts';
 import type { Intent } from '../../simulation/workloads/workload.ts';
-import type { DiskPath } from '../store/sabotage.ts';
+import type { DiskInterceptor } from '../store/sabotage.ts';
 import { ByzantineMember, Equivocator } from './byzantine.ts';
 import { createSigner, encodeFrame, tryDecodeReply } from './frames.ts';
 import type { PbftInvariants } from './invariants.ts';
@@ -38,7 +38,7 @@ export class PbftProcess extends Archived implements Process<PbftStatusOfMember>
   readonly #invariants: PbftInvariants;
   readonly #store = new RegisterStore();
   readonly #host: PbftHost;
-  readonly #disk: DiskPath;
+  readonly #disk: DiskInterceptor;
   readonly #byzantine: ByzantineMember | null;
   /** Rewrites the member's messages once an operator has told it to equivocate. */
   #equivocator: Equivocator | null = null;
@@ -54,7 +54,7 @@ export class PbftProcess extends Archived implements Process<PbftStatusOfMember>
     this.#invariants = invariants;
     this.#rules = { ...PBFT_RULES, ...options.rules };
     const network: World['network'] = { send: (to, frame) => this.#sendFromMember(to, frame) };
-    const directDisk: DiskPath = { world, onResult: (_, result) => result };
+    const directDisk: DiskInterceptor = { world, onResult: (_, result) => result };
     this.#disk = options.disk?.(directDisk) ?? directDisk;
     const { window } = shape;
     const send = (to: number, frame: Uint8Array): void => this.#route(to, frame);
@@ -93,8 +93,8 @@ export class PbftProcess extends Archived implements Process<PbftStatusOfMember>
   }
 
   onFrame(from: number, frame: Uint8Array): void {
-    this.#byzantine?.hear(frame);
-    this.#equivocator?.hear(frame);
+    this.#byzantine?.onFrame(frame);
+    this.#equivocator?.onFrame(frame);
     const reply = frame[0] === REPLY_TYPE ? tryDecodeReply(frame) : null;
     if (reply === null) this.#host.onFrame(from, frame);
     else this.#clients[reply.client % MAX_CLIENTS]?.client.onReply(reply);
@@ -184,7 +184,7 @@ export class PbftProcess extends Archived implements Process<PbftStatusOfMember>
       retryUs: 50_000,
       send: (to, request) => this.#route(to, encodeFrame(request)),
       onResult: (result, timestamp) => {
-        this.#invariants.onBelieved(clientId, timestamp, result);
+        this.#invariants.onResultAccepted(clientId, timestamp, result);
         answer(slot.asked, decodeResult(result));
       },
     });
@@ -204,7 +204,7 @@ export class PbftProcess extends Archived implements Process<PbftStatusOfMember>
       for (const rewritten of this.#equivocator.rewrite(to, frame)) this.#route(to, rewritten);
       return;
     }
-    this.#invariants.onSaid(this.#environment.member, frame);
+    this.#invariants.onFrameSent(this.#environment.member, frame);
     this.#route(to, frame);
   }
 

@@ -30,7 +30,8 @@ export class RegisterStore implements Service {
   install(snapshot: Uint8Array): void {
     const reader = new ByteReader(snapshot);
     this.#values = new Map();
-    for (let remaining = reader.varint(); remaining > 0; remaining--) this.#values.set(reader.string(), reader.string());
+    for (let remaining = reader.varint(); remaining > 0; remaining--)
+      this.#values.set(reader.string(), reader.string());
   }
 
   #perform({ f, key, value }: Intent): string {

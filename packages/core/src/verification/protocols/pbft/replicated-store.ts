@@ -52,9 +52,9 @@ export function pbftStore(members: number, rawOptions: PbftSimulationOptions = {
       const leaseSafety = new LeaseSafety(context);
       const parts = {
         create: (environment: Environment<StoreOutcome>, invariants: PbftInvariants) =>
-          new PbftStoreProcess(environment, options, { invariants, promises: leaseSafety }),
+          new PbftStoreProcess(environment, options, { invariants, leaseSafety }),
         lost,
-        counts: () => ({ leasesKeptAlive: leaseSafety.keptAlive, leasesRanOut: leaseSafety.ranOut }),
+        counts: () => ({ leasesKeptAlive: leaseSafety.keepAliveCount, leasesRanOut: leaseSafety.expiredCount }),
         checks: leaseSafety,
       };
       return new PbftRun<PbftStoreTypes>(parts, options, members, context);
@@ -67,7 +67,7 @@ const TIMING = { electionTimeoutUs: 100_000, heartbeatUs: 15_000, proposalTimeou
 /** The invariant checkers of a run. */
 interface Checkers {
   readonly invariants: PbftInvariants;
-  readonly promises: LeaseSafety;
+  readonly leaseSafety: LeaseSafety;
 }
 
 export class PbftStoreProcess extends Archived implements Process<PbftStatusOfMember> {
@@ -82,7 +82,7 @@ export class PbftStoreProcess extends Archived implements Process<PbftStatusOfMe
   constructor(
     environment: Environment<StoreOutcome>,
     options: PbftSimulationOptions,
-    { invariants, promises: leaseSafety }: Checkers,
+    { invariants, leaseSafety }: Checkers,
   ) {
     super();
     const { member, members, directory, world, stop } = environment;
@@ -124,7 +124,7 @@ export class PbftStoreProcess extends Archived implements Process<PbftStatusOfMe
   }
 
   onFrame(from: number, frame: Uint8Array): void {
-    this.#byzantine?.hear(frame);
+    this.#byzantine?.onFrame(frame);
     this.#driver.onFrame(from, frame);
   }
 
@@ -174,7 +174,7 @@ export class PbftStoreProcess extends Archived implements Process<PbftStatusOfMe
   #send(to: number, frame: Uint8Array): void {
     const { member, world } = this.#environment;
     if (this.#byzantine !== null) return this.#byzantine.send(to, frame);
-    this.#invariants.onSaid(member, frame);
+    this.#invariants.onFrameSent(member, frame);
     world.network.send(to, frame);
   }
 }

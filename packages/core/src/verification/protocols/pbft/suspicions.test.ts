@@ -23,31 +23,31 @@ function signSuspicion(cluster: PbftCluster, member: number, executed = 0): Susp
 }
 
 function receivedSuspicions(cluster: PbftCluster): Suspicion[] {
-  return cluster.heard.flatMap(({ message }) => (message.type === 'suspicion' ? [message] : []));
+  return cluster.byzantineInbox.flatMap(({ message }) => (message.type === 'suspicion' ? [message] : []));
 }
 
 /** Disconnects these members from the running primary for a while. */
 function cutOff(cluster: PbftCluster, ids: readonly number[], us = SHORT_WAIT_US): void {
-  cluster.cut = (from, to) => from === 1 && ids.includes(to);
+  cluster.shouldDrop = (from, to) => from === 1 && ids.includes(to);
   cluster.close(1, ids);
   cluster.run(us);
-  cluster.cut = () => false;
+  cluster.shouldDrop = () => false;
 }
 
 const isSuspicionMessage = ({ type }: PbftMessage): boolean => type === 'suspicion' || type === 'suspected';
 
 describe('PBFT, a connection to the primary closes', () => {
   it.each([4, 7])(
-    '%i members replace a dead primary long before the time-out, and keep what was prepared (PB27)',
+    '%i members replace a dead primary long before the timeout, and keep what was prepared (PB27)',
     (size) => {
       const cluster = new PbftCluster(size);
       const backups = cluster.ids.slice(1);
-      cluster.cut = (_, __, { type }) => type === 'commit';
-      cluster.tell(cluster.request(CLIENT, 1, 'x', 1), [1]);
+      cluster.shouldDrop = (_, __, { type }) => type === 'commit';
+      cluster.broadcast(cluster.request(CLIENT, 1, 'x', 1), [1]);
       cluster.run(MS);
       cluster.crash(1);
       cluster.close(1, backups);
-      cluster.cut = (_, __, message) => message.type === 'commit' && message.view === 0;
+      cluster.shouldDrop = (_, __, message) => message.type === 'commit' && message.view === 0;
       cluster.run(SHORT_WAIT_US);
       expect(getViews(cluster, backups)).toEqual(backups.map(() => 1));
       expect(cluster.answers(CLIENT, 1)).toEqual(new Map([['1', size - 1]]));
@@ -59,7 +59,7 @@ describe('PBFT, a connection to the primary closes', () => {
     cluster.crash(1);
     cluster.close(1, [2, 3, 4]);
     cluster.run(10 * MS);
-    cluster.tell({ type: 'status', view: 0, active: true, executed: 0, stable: 0, missing: [] }, [2, 3, 4], 1);
+    cluster.broadcast({ type: 'status', view: 0, active: true, executed: 0, stable: 0, missing: [] }, [2, 3, 4], 1);
     cluster.run(SHORT_WAIT_US);
     expect(getViews(cluster, [2, 3, 4])).toEqual([1, 1, 1]);
   });
@@ -68,7 +68,7 @@ describe('PBFT, a connection to the primary closes', () => {
     const cluster = new PbftCluster(4, { byzantine: [4] });
     cluster.close(1, [2, 3]);
     cluster.run(2 * SHORT_WAIT_US);
-    cluster.cut = (from) => from === 1;
+    cluster.shouldDrop = (from) => from === 1;
     cluster.run(LONG_WAIT_US);
     expect(receivedSuspicions(cluster)).toEqual([]);
   });
@@ -83,7 +83,7 @@ describe('PBFT, a connection to the primary closes', () => {
 
   it('a Byzantine member that closes its own connections and falls silent makes nobody suspect the primary (PB28)', () => {
     const cluster = new PbftCluster(4, { byzantine: [4] });
-    cluster.cut = (from) => from === 1;
+    cluster.shouldDrop = (from) => from === 1;
     cluster.close(4, [1, 2, 3]);
     cluster.run(LONG_WAIT_US);
     expect(receivedSuspicions(cluster)).toEqual([]);
@@ -95,9 +95,14 @@ describe('PBFT, a connection to the primary closes', () => {
     const [honestSuspicion] = receivedSuspicions(cluster) as [Suspicion];
     const byzantineSuspicion = signSuspicion(cluster, 4);
     const forgedSuspicion = { ...byzantineSuspicion, member: 3 };
-    for (const message of [byzantineSuspicion, forgedSuspicion]) cluster.tell(message, cluster.ids, 3);
-    for (const proof of [[], [honestSuspicion, byzantineSuspicion], [honestSuspicion, byzantineSuspicion, byzantineSuspicion], [honestSuspicion, byzantineSuspicion, forgedSuspicion]])
-      cluster.tell({ type: 'suspected', proof });
+    for (const message of [byzantineSuspicion, forgedSuspicion]) cluster.broadcast(message, cluster.ids, 3);
+    for (const proof of [
+      [],
+      [honestSuspicion, byzantineSuspicion],
+      [honestSuspicion, byzantineSuspicion, byzantineSuspicion],
+      [honestSuspicion, byzantineSuspicion, forgedSuspicion],
+    ])
+      cluster.broadcast({ type: 'suspected', proof });
     cluster.run(LONG_WAIT_US);
     expect([honestSuspicion.member, ...getViews(cluster, [1, 2, 3])]).toEqual([2, 0, 0, 0]);
   });
@@ -105,14 +110,14 @@ describe('PBFT, a connection to the primary closes', () => {
   it('a Byzantine member cannot combine old suspicions to depose a working primary (PB28)', () => {
     const cluster = new PbftCluster(4, { byzantine: [4] });
     cutOff(cluster, [2]);
-    cluster.tell(cluster.request(CLIENT, 1, 'x', 1), [1]);
+    cluster.broadcast(cluster.request(CLIENT, 1, 'x', 1), [1]);
     cluster.run(SHORT_WAIT_US);
     cutOff(cluster, [3]);
     const oldSuspicions = [...new Map(receivedSuspicions(cluster).map((each) => [each.member, each])).values()];
     expect(oldSuspicions.map(({ member }) => member)).toEqual([2, 3]);
     for (const byzantineSuspicion of [signSuspicion(cluster, 4, 0), signSuspicion(cluster, 4, 1)]) {
-      cluster.tell(byzantineSuspicion);
-      cluster.tell({ type: 'suspected', proof: [...oldSuspicions, byzantineSuspicion] });
+      cluster.broadcast(byzantineSuspicion);
+      cluster.broadcast({ type: 'suspected', proof: [...oldSuspicions, byzantineSuspicion] });
     }
     cluster.run(LONG_WAIT_US);
     expect(getViews(cluster, [1, 2, 3])).toEqual([0, 0, 0]);
@@ -124,11 +129,11 @@ describe('PBFT, a connection to the primary closes', () => {
   ])('if a Byzantine member completes the quorum for only one member, the others follow %s (PB29)', (_, isLost) => {
     const cluster = new PbftCluster(4, { byzantine: [4] });
     cutOff(cluster, [2, 3]);
-    cluster.cut = (_from, _to, message) => isLost && isSuspicionMessage(message);
-    cluster.hand(3, signSuspicion(cluster, 4), 4);
+    cluster.shouldDrop = (_from, _to, message) => isLost && isSuspicionMessage(message);
+    cluster.deliverTo(3, signSuspicion(cluster, 4), 4);
     cluster.deliver();
     expect(getViews(cluster, [1, 2, 3])).toEqual(isLost ? [0, 0, 'waits'] : [1, 1, 1]);
-    cluster.cut = () => false;
+    cluster.shouldDrop = () => false;
     cluster.run(SHORT_WAIT_US);
     expect(getViews(cluster, [1, 2, 3])).toEqual([1, 1, 1]);
   });
@@ -137,7 +142,7 @@ describe('PBFT, a connection to the primary closes', () => {
     const cluster = new PbftCluster(4);
     const proof = [2, 3, 4].map((id) => signSuspicion(cluster, id));
     for (let i = 0; i < 2; i++) {
-      for (const message of [...proof, { type: 'suspected', proof } as const]) cluster.tell(message);
+      for (const message of [...proof, { type: 'suspected', proof } as const]) cluster.broadcast(message);
       cluster.run(SHORT_WAIT_US);
     }
     expect(getViews(cluster, cluster.ids)).toEqual([1, 1, 1, 1]);
@@ -146,10 +151,10 @@ describe('PBFT, a connection to the primary closes', () => {
   it('a member that receives no suspicions follows the others, or they all wait for the timeout (PB29)', () => {
     const views = [4, 7].map((size) => {
       const cluster = new PbftCluster(size);
-      cluster.cut = (_, to, message) => to === 2 && isSuspicionMessage(message);
+      cluster.shouldDrop = (_, to, message) => to === 2 && isSuspicionMessage(message);
       cluster.crash(1);
       cluster.close(1, cluster.ids.slice(2));
-      cluster.tell(cluster.request(CLIENT, 1, 'x', 1));
+      cluster.broadcast(cluster.request(CLIENT, 1, 'x', 1));
       return [SHORT_WAIT_US, LONG_WAIT_US].map((us) => {
         cluster.run(us);
         return [...new Set(getViews(cluster, cluster.ids.slice(1)))];

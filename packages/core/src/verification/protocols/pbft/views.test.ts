@@ -12,7 +12,7 @@ import { CLIENT, MS, PbftCluster } from './manual-cluster.ts';
 
 /** Returns the view changes for `view` that the Byzantine members have received, one per sender. */
 function receivedViewChanges(cluster: PbftCluster, view: number): ViewChange[] {
-  const changes = cluster.heard.flatMap(({ message }) =>
+  const changes = cluster.byzantineInbox.flatMap(({ message }) =>
     message.type === 'viewChange' && message.view === view ? [message] : [],
   );
   return [...new Map(changes.map((change) => [change.member, change])).values()];
@@ -42,12 +42,12 @@ const isCommit = (_: number, __: number, { type }: PbftMessage): boolean => type
 describe('PBFT, view changes (§4.4)', () => {
   it('a new primary replaces a silent one, and prepared requests keep their sequence numbers (PB9)', () => {
     const cluster = new PbftCluster(4);
-    cluster.cut = isCommit;
-    cluster.tell(cluster.request(CLIENT, 1, 'x', 1), [1]);
+    cluster.shouldDrop = isCommit;
+    cluster.broadcast(cluster.request(CLIENT, 1, 'x', 1), [1]);
     cluster.run(MS);
     cluster.crash(1);
-    cluster.cut = () => false;
-    cluster.tell(cluster.request(CLIENT + 1, 1, 'x', 2));
+    cluster.shouldDrop = () => false;
+    cluster.broadcast(cluster.request(CLIENT + 1, 1, 'x', 2));
     cluster.run(1_000 * MS);
     expect([2, 3, 4].map((id) => cluster.status(id).view)).toEqual([1, 1, 1]);
     expect(cluster.executions.filter(({ member }) => member === 3).map(({ result }) => result)).toEqual(['1', '2']);
@@ -55,48 +55,55 @@ describe('PBFT, view changes (§4.4)', () => {
 
   it('a new view that omits a prepared batch or invents one is rejected (B2, PB10)', () => {
     const cluster = new PbftCluster(4, { byzantine: [2] });
-    cluster.cut = isCommit;
-    cluster.tell(cluster.request(CLIENT, 1, 'x', 1), [1]);
+    cluster.shouldDrop = isCommit;
+    cluster.broadcast(cluster.request(CLIENT, 1, 'x', 1), [1]);
     cluster.run(450 * MS);
     const changes = receivedViewChanges(cluster, 1);
-    const { nothing } = cluster.proofs(2);
-    const digests = cluster.proofs(2).beginning(changes).digests;
+    const { emptyBatchDigest } = cluster.proofs(2);
+    const digests = cluster.proofs(2).computeViewStart(changes).digests;
     expect(changes.length).toBe(3);
     expect(digests.length).toBe(1);
     const hasEnteredView = () => cluster.status(3).active;
-    for (const wrongDigests of [[nothing], [], [...digests, nothing], [...digests, ...digests]]) {
-      cluster.tell(newView(cluster, changes, wrongDigests));
+    for (const wrongDigests of [[emptyBatchDigest], [], [...digests, emptyBatchDigest], [...digests, ...digests]]) {
+      cluster.broadcast(newView(cluster, changes, wrongDigests));
       expect(hasEnteredView()).toBe(false);
     }
-    cluster.tell(newView(cluster, changes.slice(1), digests));
+    cluster.broadcast(newView(cluster, changes.slice(1), digests));
     expect(hasEnteredView()).toBe(false);
-    cluster.tell(newView(cluster, changes, digests));
+    cluster.broadcast(newView(cluster, changes, digests));
     expect(hasEnteredView()).toBe(true);
   });
 
   it('each member checks the proofs in a view change itself (B3, PB11)', () => {
     const cluster = new PbftCluster(4, { byzantine: [4] });
-    cluster.tell(cluster.request(CLIENT, 1, 'x', 1), [1]);
+    cluster.broadcast(cluster.request(CLIENT, 1, 'x', 1), [1]);
     cluster.run(MS);
     const [before] = [cluster.digestAt(2, 1)];
     const proofs = cluster.proofs(4);
     const vote = (type: Vote['type'], member: number): Vote => {
-      return { type, member, view: 0, sequence: 1, digest: proofs.nothing, signature: invalidSignature(member) };
+      return {
+        type,
+        member,
+        view: 0,
+        sequence: 1,
+        digest: proofs.emptyBatchDigest,
+        signature: invalidSignature(member),
+      };
     };
     const prepared = [{ prePrepare: vote('prePrepare', 1), prepares: [vote('prepare', 2), vote('prepare', 3)] }];
     const fields = { type: 'viewChange', member: 4, view: 1 } as const;
-    cluster.tell(proofs.sign<ViewChange>({ ...fields, stable: 0, proof: [], prepared }));
+    cluster.broadcast(proofs.sign<ViewChange>({ ...fields, stable: 0, proof: [], prepared }));
     const checkpoint = { type: 'checkpoint', member: 4, sequence: 4, digest: 'invented' } as const;
     const own = proofs.sign<Checkpoint>(checkpoint);
-    cluster.tell(proofs.sign<ViewChange>({ ...fields, stable: 4, proof: [own, own, own], prepared: [] }));
+    cluster.broadcast(proofs.sign<ViewChange>({ ...fields, stable: 4, proof: [own, own, own], prepared: [] }));
     cluster.crash(1);
-    cluster.tell(cluster.request(CLIENT + 1, 1, 'x', 2));
+    cluster.broadcast(cluster.request(CLIENT + 1, 1, 'x', 2));
     cluster.run(500 * MS);
     expect([2, 3].map((id) => cluster.status(id))).toMatchObject([
       { view: 1, active: false },
       { view: 1, active: false },
     ]);
-    cluster.tell(emptyViewChange(cluster, 4, 1));
+    cluster.broadcast(emptyViewChange(cluster, 4, 1));
     cluster.run(MS);
     expect(cluster.status(2).active).toBe(true);
     expect([2, 3].map((id) => cluster.digestAt(id, 1))).toEqual([before, before]);
@@ -104,7 +111,7 @@ describe('PBFT, view changes (§4.4)', () => {
 
   it('the timeout doubles with each view that makes no progress (B8, PB12)', () => {
     const sevenMembers = new PbftCluster(7, { byzantine: [1, 2] });
-    sevenMembers.tell(sevenMembers.request(CLIENT, 1, 'x', 1));
+    sevenMembers.broadcast(sevenMembers.request(CLIENT, 1, 'x', 1));
     const enteredAtUs = [0, 0, 0];
     while (sevenMembers.nowUs < 3_000 * MS && sevenMembers.status(3).executed === 0) {
       sevenMembers.run(10 * MS);
@@ -118,24 +125,24 @@ describe('PBFT, view changes (§4.4)', () => {
 
   it('a member joins the lowest later view once f + 1 members have requested later views, but not after only f (B8, PB12)', () => {
     const cluster = new PbftCluster(4);
-    cluster.cut = () => true;
-    cluster.hand(2, emptyViewChange(cluster, 4, 7));
+    cluster.shouldDrop = () => true;
+    cluster.deliverTo(2, emptyViewChange(cluster, 4, 7));
     expect(cluster.status(2).view).toBe(0);
-    cluster.hand(2, emptyViewChange(cluster, 3, 5));
+    cluster.deliverTo(2, emptyViewChange(cluster, 3, 5));
     expect(cluster.status(2)).toMatchObject({ view: 5, active: false });
   });
 
   it('members that have moved to different views converge again (B8, PB23)', () => {
     const cluster = new PbftCluster(4, { byzantine: [1] });
-    cluster.cut = () => true;
-    cluster.tell(cluster.request(CLIENT, 1, 'x', 1));
-    for (const member of [1, 2]) cluster.hand(4, emptyViewChange(cluster, member, 10));
+    cluster.shouldDrop = () => true;
+    cluster.broadcast(cluster.request(CLIENT, 1, 'x', 1));
+    for (const member of [1, 2]) cluster.deliverTo(4, emptyViewChange(cluster, member, 10));
     for (const to of [2, 3]) {
-      cluster.hand(to, emptyViewChange(cluster, 4, 10));
-      cluster.hand(to, emptyViewChange(cluster, 1, 8));
+      cluster.deliverTo(to, emptyViewChange(cluster, 4, 10));
+      cluster.deliverTo(to, emptyViewChange(cluster, 1, 8));
     }
     expect([2, 3, 4].map((id) => cluster.status(id).view)).toEqual([8, 8, 10]);
-    cluster.cut = () => false;
+    cluster.shouldDrop = () => false;
     cluster.run(20_000 * MS);
     expect(cluster.answers(CLIENT, 1)).toEqual(new Map([['1', 3]]));
   });
@@ -143,11 +150,11 @@ describe('PBFT, view changes (§4.4)', () => {
   it('a primary that ignores one client is replaced, however well it serves the others (B10, PB13)', () => {
     const cluster = new PbftCluster(4, { byzantine: [1] });
     const proofs = cluster.proofs(1);
-    cluster.tell(cluster.request(CLIENT, 1, 'starved', 1));
+    cluster.broadcast(cluster.request(CLIENT, 1, 'starved', 1));
     for (let sequence = 1; cluster.status(2).view === 0 && sequence <= 30; sequence++) {
       const batch = [cluster.request(CLIENT + 1, sequence, 'x', sequence)];
-      const vote = { type: 'prePrepare', member: 1, view: 0, sequence, digest: proofs.digestOf(batch) } as const;
-      cluster.tell({ type: 'proposal', prePrepare: proofs.sign<Vote>(vote), batch });
+      const vote = { type: 'prePrepare', member: 1, view: 0, sequence, digest: proofs.digestBatch(batch) } as const;
+      cluster.broadcast({ type: 'proposal', prePrepare: proofs.sign<Vote>(vote), batch });
       cluster.run(30 * MS);
       expect(cluster.status(2).executed).toBeGreaterThanOrEqual(sequence - 1);
     }
@@ -158,29 +165,29 @@ describe('PBFT, view changes (§4.4)', () => {
 
   it('a member that has left a view sends nothing in it any more, even after a restart (PB14)', () => {
     const cluster = new PbftCluster(4, { byzantine: [1] });
-    cluster.cut = (_, __, { type }) => type === 'viewChange';
-    cluster.tell(cluster.request(CLIENT, 1, 'x', 1));
+    cluster.shouldDrop = (_, __, { type }) => type === 'viewChange';
+    cluster.broadcast(cluster.request(CLIENT, 1, 'x', 1));
     cluster.run(450 * MS);
     expect(cluster.status(2)).toMatchObject({ view: 1, active: false });
     cluster.crash(2);
     cluster.start(2);
-    cluster.heard = [];
+    cluster.byzantineInbox = [];
     const proofs = cluster.proofs(1);
     const batch = [cluster.request(CLIENT, 1, 'x', 1)];
-    const vote = { type: 'prePrepare', member: 1, view: 0, sequence: 1, digest: proofs.digestOf(batch) } as const;
-    cluster.hand(2, { type: 'proposal', prePrepare: proofs.sign<Vote>(vote), batch });
+    const vote = { type: 'prePrepare', member: 1, view: 0, sequence: 1, digest: proofs.digestBatch(batch) } as const;
+    cluster.deliverTo(2, { type: 'proposal', prePrepare: proofs.sign<Vote>(vote), batch });
     cluster.run(60 * MS);
-    expect(cluster.heard.filter(({ from, message }) => from === 2 && message.type === 'prepare')).toEqual([]);
+    expect(cluster.byzantineInbox.filter(({ from, message }) => from === 2 && message.type === 'prepare')).toEqual([]);
   });
 
   it('a new primary sends its new view only once it is durable, so a crash cannot change it (PB3)', () => {
     const cluster = new PbftCluster(4);
     cluster.crash(1);
-    cluster.keep = (_from, to, { type }) => to === 2 && type === 'viewChange';
-    cluster.tell(cluster.request(CLIENT, 1, 'x', 1));
+    cluster.shouldHold = (_from, to, { type }) => to === 2 && type === 'viewChange';
+    cluster.broadcast(cluster.request(CLIENT, 1, 'x', 1));
     cluster.run(450 * MS);
-    cluster.keep = () => false;
-    cluster.slow.add(2);
+    cluster.shouldHold = () => false;
+    cluster.stalledDisks.add(2);
     cluster.release();
     expect([cluster.status(2), cluster.status(3)]).toMatchObject([
       { view: 1, active: true },
@@ -193,10 +200,10 @@ describe('PBFT, view changes (§4.4)', () => {
   it('a primary that sends two valid new views cannot make two members execute different batches (PB2)', () => {
     const cluster = new PbftCluster(4, { byzantine: [2] });
     // Only member 4 receives the prepares, so only it has prepared the batch.
-    cluster.cut = (_, to, { type }) => type === 'commit' || (type === 'prepare' && to !== 4);
-    cluster.tell(cluster.request(CLIENT, 1, 'x', 1), [1]);
+    cluster.shouldDrop = (_, to, { type }) => type === 'commit' || (type === 'prepare' && to !== 4);
+    cluster.broadcast(cluster.request(CLIENT, 1, 'x', 1), [1]);
     cluster.run(MS);
-    const proposed = cluster.heard.flatMap(({ message }) =>
+    const proposed = cluster.byzantineInbox.flatMap(({ message }) =>
       message.type === 'proposal' ? [message.prePrepare] : [],
     )[0];
     const digest = proposed?.digest ?? '';
@@ -204,14 +211,14 @@ describe('PBFT, view changes (§4.4)', () => {
     const changes = receivedViewChanges(cluster, 1);
     expect(changes.map(({ prepared }) => prepared.length).sort()).toEqual([0, 0, 1]);
     const changesWithoutPrepared = [...changes.filter(({ member }) => member !== 4), emptyViewChange(cluster, 2, 1)];
-    cluster.cut = () => false;
-    const { nothing } = cluster.proofs(2);
-    cluster.hand(1, newView(cluster, changes, [digest]));
-    for (const to of [3, 4]) cluster.hand(to, newView(cluster, changesWithoutPrepared, []));
+    cluster.shouldDrop = () => false;
+    const { emptyBatchDigest } = cluster.proofs(2);
+    cluster.deliverTo(1, newView(cluster, changes, [digest]));
+    for (const to of [3, 4]) cluster.deliverTo(to, newView(cluster, changesWithoutPrepared, []));
     const sequence = 1;
     for (const type of ['prepare', 'commit'] as const) {
-      for (const each of [digest, nothing])
-        cluster.tell(cluster.proofs(2).sign<Vote>({ type, member: 2, view: 1, sequence, digest: each }));
+      for (const each of [digest, emptyBatchDigest])
+        cluster.broadcast(cluster.proofs(2).sign<Vote>({ type, member: 2, view: 1, sequence, digest: each }));
     }
     cluster.run(3_000 * MS);
     const executedDigests = [1, 3, 4].map((id) => cluster.digestAt(id, 1));
@@ -222,12 +229,12 @@ describe('PBFT, view changes (§4.4)', () => {
 
   it('a member fetches a missing batch that a new view carries over (PB15)', () => {
     const cluster = new PbftCluster(4);
-    cluster.cut = (_, to, { type }) => type === 'commit' || (to === 3 && type === 'proposal');
-    cluster.tell(cluster.request(CLIENT, 1, 'x', 1), [1]);
+    cluster.shouldDrop = (_, to, { type }) => type === 'commit' || (to === 3 && type === 'proposal');
+    cluster.broadcast(cluster.request(CLIENT, 1, 'x', 1), [1]);
     cluster.run(MS);
     cluster.crash(1);
-    cluster.cut = (_, to, { type }) => to === 3 && (type === 'proposal' || type === 'committed');
-    cluster.tell(cluster.request(CLIENT + 1, 1, 'y', 2), [2, 4]);
+    cluster.shouldDrop = (_, to, { type }) => to === 3 && (type === 'proposal' || type === 'committed');
+    cluster.broadcast(cluster.request(CLIENT + 1, 1, 'y', 2), [2, 4]);
     cluster.run(1_000 * MS);
     expect(cluster.status(3).executed).toBeGreaterThan(0);
     expect(cluster.digestAt(3, 1)).toBe(cluster.digestAt(2, 1));
@@ -238,20 +245,20 @@ describe('PBFT, view changes (§4.4)', () => {
     one.members.get(1)?.log.push(encodePbftRecord({ type: 'left', view: 1 }));
     one.crash(1);
     one.start(1);
-    one.tell(one.request(CLIENT, 1, 'x', 1));
+    one.broadcast(one.request(CLIENT, 1, 'x', 1));
     expect(one.answers(CLIENT, 1).size).toBe(1);
   });
 
   it("a client's result survives if all members lose power (PB16)", () => {
     const cluster = new PbftCluster(4);
     // Only member 2 receives the commits, and executes the request.
-    cluster.cut = (_, to, { type }) => type === 'commit' && to !== 2;
-    cluster.tell(cluster.request(CLIENT, 1, 'x', 1), [1]);
+    cluster.shouldDrop = (_, to, { type }) => type === 'commit' && to !== 2;
+    cluster.broadcast(cluster.request(CLIENT, 1, 'x', 1), [1]);
     cluster.run(MS);
     expect(cluster.ids.map((id) => cluster.status(id).executed)).toEqual([0, 1, 0, 0]);
     const digest = cluster.digestAt(2, 1);
     for (const id of cluster.ids) cluster.crash(id);
-    cluster.cut = () => false;
+    cluster.shouldDrop = () => false;
     for (const id of cluster.ids) cluster.start(id);
     cluster.run(200 * MS);
     expect(cluster.ids.map((id) => cluster.digestAt(id, 1))).toEqual([digest, digest, digest, digest]);

@@ -23,7 +23,7 @@ export class AcknowledgedWrites {
   }
 
   /** Returns how many writes were acknowledged by `atUs` and are newer than `tag`, the version that a read returned. */
-  newerThan(key: string, tag: Tag | null, atUs: number): number {
+  countNewerThan(key: string, tag: Tag | null, atUs: number): number {
     const writes = this.#writes.get(key) ?? [];
     return writes.filter((write) => write.atUs <= atUs && compareTags(write.tag, tag) > 0).length;
   }

@@ -20,7 +20,7 @@ export abstract class Agent<Action> implements Actor<Outcome> {
   }
 
   /** Number of scheduled actions. */
-  get dueCount(): number {
+  get scheduledCount(): number {
     return this.#scheduled.size;
   }
 

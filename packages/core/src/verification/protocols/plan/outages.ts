@@ -20,17 +20,19 @@ export class Outages extends Agent<Action> {
   #isActive = false;
   /** Number of member outages that have started. */
   memberOutages = 0;
-  cuts = 0;
+  regionCuts = 0;
 
   constructor(simulation: Simulation<PlanTypes>, spec: PlanSpec, random: PlanRandom) {
     super(simulation);
     this.#spec = spec;
     this.#random = random;
     const memberRegions = placesOf(spec);
-    this.#membersByRegion = spec.regions.map((_, region) => simulation.ids.filter((id) => memberRegions[id - 1] === region));
+    this.#membersByRegion = spec.regions.map((_, region) =>
+      simulation.ids.filter((id) => memberRegions[id - 1] === region),
+    );
   }
 
-  begin(): void {
+  start(): void {
     this.#isActive = true;
     const { memberDownPerMillion, regionsCutPerMillion } = this.#spec.faults;
     if (memberDownPerMillion > 0) for (const member of this.simulation.ids) this.#scheduleFailure(member);
@@ -60,7 +62,7 @@ export class Outages extends Agent<Action> {
         return this.#scheduleFailure(action.member);
       case 'parts':
         if (!this.#isActive) return;
-        this.cuts++;
+        this.regionCuts++;
         this.#forEachLink(action.regions, (from, to) => this.simulation.network.block(from, to));
         return this.after(this.#random.intervalUs(faults.cutUs), { type: 'meets', regions: action.regions });
       case 'meets':

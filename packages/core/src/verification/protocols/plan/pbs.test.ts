@@ -59,8 +59,10 @@ describe('the closed-form probability of reading one of the last k versions', ()
       fc.property(sizes, fc.integer({ min: 1, max: 8 }), (quorumSizes, k) => {
         const probability = withinVersions(quorumSizes, k);
         expect(withinVersions(quorumSizes, k + 1)).toBeGreaterThanOrEqual(probability);
-        if (quorumSizes.r < quorumSizes.n) expect(withinVersions({ ...quorumSizes, r: quorumSizes.r + 1 }, k)).toBeGreaterThanOrEqual(probability);
-        if (quorumSizes.w < quorumSizes.n) expect(withinVersions({ ...quorumSizes, w: quorumSizes.w + 1 }, k)).toBeGreaterThanOrEqual(probability);
+        if (quorumSizes.r < quorumSizes.n)
+          expect(withinVersions({ ...quorumSizes, r: quorumSizes.r + 1 }, k)).toBeGreaterThanOrEqual(probability);
+        if (quorumSizes.w < quorumSizes.n)
+          expect(withinVersions({ ...quorumSizes, w: quorumSizes.w + 1 }, k)).toBeGreaterThanOrEqual(probability);
       }),
     );
   });
@@ -118,7 +120,11 @@ describe('the Monte Carlo simulation of the WARS latency model', () => {
         { perMillion: 1_000_000 - paretoPerMillion, latency: exponential(meanUs) },
       ],
     });
-    const replicas = identicalReplicas(3, paretoMixture(939_000, 3_000, 3_350, 357_143), paretoMixture(982_000, 1_500, 3_800, 46_083));
+    const replicas = identicalReplicas(
+      3,
+      paretoMixture(939_000, 3_000, 3_350, 357_143),
+      paretoMixture(982_000, 1_500, 3_800, 46_083),
+    );
     const yammer = new WarsTrials({ replicas, trials: 60_000, seed: 1 });
     expect(Math.abs(yammer.visibleWithin(1, 1, 0) - 0.893)).toBeLessThan(0.01);
     expect(Math.abs(yammer.visibleUs(1, 1, 0.999) / 1_364_000 - 1)).toBeLessThan(0.2);

@@ -126,7 +126,12 @@ describe('a plan', () => {
   });
 
   it('returns old versions more often if keys are popular and members far apart', () => {
-    const hot = { keys: 2, readLevels: { ...EQUAL_WEIGHTS, strong: 0 }, writeLevels: { ...EQUAL_WEIGHTS, strong: 0 }, probes: 0 };
+    const hot = {
+      keys: 2,
+      readLevels: { ...EQUAL_WEIGHTS, strong: 0 },
+      writeLevels: { ...EQUAL_WEIGHTS, strong: 0 },
+      probes: 0,
+    };
     const freshFraction = (report: PlanReport): number => findRow(report, 'read', 'eventual').withinVersions?.[0] ?? 0;
     const far = freshFraction(runPlan(hot));
     expect(far).toBeLessThan(0.95);

@@ -68,7 +68,7 @@ export class Plan {
 
   /** Progress, from 0 to 1. */
   get progress(): number {
-    return this.#traffic.ended / this.#spec.requests;
+    return this.#traffic.endedCount / this.#spec.requests;
   }
 
   get finished(): boolean {
@@ -90,7 +90,7 @@ export class Plan {
       members: this.#simulation.size,
       simulatedUs: this.#simulation.nowUs - (this.#startedUs ?? 0),
       memberOutages: this.#outages.memberOutages,
-      regionCuts: this.#outages.cuts,
+      regionCuts: this.#outages.regionCuts,
       requests: this.#traffic.measurements.report(),
       probedUs: PROBED_US,
       visibility: this.#visibility.report(),
@@ -108,7 +108,7 @@ export class Plan {
       spikePerMillion: stallPerMillion,
       spikeUs: stallUs,
     });
-    this.#outages.begin();
-    this.#traffic.begin();
+    this.#outages.start();
+    this.#traffic.start();
   }
 }

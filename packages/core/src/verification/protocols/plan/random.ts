@@ -20,7 +20,7 @@ export class PlanRandom {
     return this.#streams.below(CONCERN.client, this.#key, bound);
   }
 
-  happens(perMillion: number): boolean {
+  isTrueWithProbability(perMillion: number): boolean {
     return perMillion > 0 && this.below(1_000_000) < perMillion;
   }
 

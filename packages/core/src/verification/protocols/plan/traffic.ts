@@ -79,12 +79,12 @@ export class Traffic extends Agent<Action> {
     this.#membersByDistance = spec.regions.map((_, region) => this.#sortByDistance(region));
   }
 
-  begin(): void {
+  start(): void {
     for (const [region, { load }] of this.#spec.regions.entries()) if (load > 0) this.#scheduleArrival(region);
   }
 
   /** Number of operations that have ended, with or without success. */
-  get ended(): number {
+  get endedCount(): number {
     return this.#endedCount;
   }
 
@@ -132,9 +132,9 @@ export class Traffic extends Agent<Action> {
     const sessions = defined(this.#sessions[home], 'a region has sessions');
     const sessionIndex = choices.below(sessions.length);
     const session = defined(sessions[sessionIndex], 'a session has a number');
-    const roams = regions.length > 1 && choices.happens(roamingPerMillion);
+    const roams = regions.length > 1 && choices.isTrueWithProbability(roamingPerMillion);
     const region = roams ? (home + 1 + choices.below(regions.length - 1)) % regions.length : home;
-    const kind = choices.happens(readsPerMillion) ? 'read' : 'write';
+    const kind = choices.isTrueWithProbability(readsPerMillion) ? 'read' : 'write';
     const levels = kind === 'read' ? this.#readLevels : this.#writeLevels;
     const level = defined(LEVELS[levels.draw(choices)], 'a level is drawn');
     const operation: Operation = {
@@ -179,7 +179,7 @@ export class Traffic extends Agent<Action> {
     if (outcome.type === 'written') this.#acknowledged.add(key, outcome.tag, nowUs);
     else {
       assert(outcome.type === 'read', 'a plan reads and writes single keys');
-      const behind = Math.min(this.#acknowledged.newerThan(key, outcome.tag, startedUs), BEHIND_MAX);
+      const behind = Math.min(this.#acknowledged.countNewerThan(key, outcome.tag, startedUs), BEHIND_MAX);
       cell.behind[behind] = (cell.behind[behind] ?? 0) + 1;
     }
     cell.answeredUs.push(nowUs - startedUs);
@@ -221,8 +221,11 @@ export class Traffic extends Agent<Action> {
   #sortByDistance(region: number) {
     const ids = this.simulation.ids;
     const own = ids.filter((id) => this.#getRegion(id) === region);
-    const medianLatencyUs = (id: number): number => sampleUs(this.#latencyTo(region, this.#getRegion(id)), 1, 2, MEDIAN);
-    const others = ids.filter((id) => this.#getRegion(id) !== region).sort((a, b) => medianLatencyUs(a) - medianLatencyUs(b) || a - b);
+    const medianLatencyUs = (id: number): number =>
+      sampleUs(this.#latencyTo(region, this.#getRegion(id)), 1, 2, MEDIAN);
+    const others = ids
+      .filter((id) => this.#getRegion(id) !== region)
+      .sort((a, b) => medianLatencyUs(a) - medianLatencyUs(b) || a - b);
     return { own, others };
   }
 

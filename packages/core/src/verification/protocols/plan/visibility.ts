@@ -95,7 +95,7 @@ export class Visibility extends Agent<Probe> {
   }
 
   get finished(): boolean {
-    return this.dueCount === 0 && this.#pending.size === 0;
+    return this.scheduledCount === 0 && this.#pending.size === 0;
   }
 
   onWritten(key: string, tag: Tag, level: Level, writer: number): void {

@@ -122,7 +122,9 @@ describe('members with a durable store', () => {
     // The log is fully written, so the next append is the store's.
     cluster.member(fullMember).world.files.failNext('append', 'ENOSPC');
     expect(cluster.runUntil(() => status()?.storeIsFull === true, 500_000)).toBe(true);
-    const writeIds = ['a', 'b'].map((key) => cluster.propose(fullMember, { ...put('x'.repeat(2_000)), key: utf8(key) }));
+    const writeIds = ['a', 'b'].map((key) =>
+      cluster.propose(fullMember, { ...put('x'.repeat(2_000)), key: utf8(key) }),
+    );
     const hasUnappliedCommits = () => (status()?.commitIndex ?? 0) > (status()?.appliedIndex ?? 0);
     expect(cluster.runUntil(hasUnappliedCommits, 500_000)).toBe(true);
     cluster.partition([fullMember], others);

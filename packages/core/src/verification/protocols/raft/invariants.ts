@@ -225,7 +225,10 @@ export class Invariants extends StoreInvariants<RaftMessage> {
       );
     }
     if (observed.appliedIndex > status.commitIndex) {
-      this.violated('Apply order', `member ${member} applied ${observed.appliedIndex}, committed ${status.commitIndex}`);
+      this.violated(
+        'Apply order',
+        `member ${member} applied ${observed.appliedIndex}, committed ${status.commitIndex}`,
+      );
     }
     if (status.role === 'leader' && (observed.role !== 'leader' || observed.term !== status.term))
       this.#onLeader(member, status);
@@ -370,7 +373,8 @@ export class Invariants extends StoreInvariants<RaftMessage> {
       observed.terms = [term];
       return;
     }
-    const previousTerm = index - 1 === observed.base ? observed.baseTerm : (observed.terms[index - 2 - observed.base] as number);
+    const previousTerm =
+      index - 1 === observed.base ? observed.baseTerm : (observed.terms[index - 2 - observed.base] as number);
     observed.terms.length = index - 1 - observed.base;
     observed.terms.push(term);
     if (previousTerm === -1) return;

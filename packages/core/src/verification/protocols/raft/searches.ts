@@ -7,10 +7,10 @@ import { type Scenario, scenario } from '../../simulation/search/scenario.ts';
 import { counted, type ScenarioOptions, seconds } from '../../simulation/search/spec.ts';
 import {
   badDisks,
-  type ProtocolFactory,
   generalSearch,
   membershipReplaced,
   membershipStorm,
+  type ProtocolFactory,
   restarts,
 } from '../store/searches.ts';
 import { SMALL } from '../store/types.ts';

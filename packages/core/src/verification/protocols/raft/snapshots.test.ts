@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { equalBytes, text, utf8 } from '../../../base/bytes.ts';
 import type { DiskOperation, World } from '../../../world/world.ts';
 import { NORMAL_NETWORK } from '../../simulation/world/network.ts';
-import type { DiskPath } from '../store/sabotage.ts';
+import type { DiskInterceptor } from '../store/sabotage.ts';
 import { noSabotage } from '../store/sabotage.ts';
 import type { RaftSabotage } from './protocol.ts';
 import { type ClusterOptions, SimulatedCluster } from './protocol.ts';
@@ -23,7 +23,7 @@ const SMALL = {
 function observeDisk(observe: (world: World, operation: DiskOperation) => void): RaftSabotage {
   return {
     ...noSabotage(),
-    disk: ({ world, onResult }: DiskPath): DiskPath => {
+    disk: ({ world, onResult }: DiskInterceptor): DiskInterceptor => {
       const { clock, network, random } = world;
       const submit: World['disk']['submit'] = (token, operation) => {
         observe(world, operation);

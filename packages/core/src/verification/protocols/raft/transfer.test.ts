@@ -63,7 +63,8 @@ describe('leadership transfer', () => {
     cluster.heal();
     let wasEarly = false;
     cluster.filter = (_, to, message) => {
-      if (message.type === 'timeoutNow' && (cluster.member(to).status()?.lastIndex ?? 0) < leaderLastIndex) wasEarly = true;
+      if (message.type === 'timeoutNow' && (cluster.member(to).status()?.lastIndex ?? 0) < leaderLastIndex)
+        wasEarly = true;
       return 'deliver';
     };
     cluster.transferLeadership(leader, other);

@@ -24,29 +24,36 @@ function replaceDirectory(cluster: SimulatedCluster, member: number): void {
 }
 
 describe('a member whose directory was wiped', () => {
-  it.each([3, 5])('stops with DirectoryReplaced and never votes, while the rest of %i members continue (R26)', (members) => {
-    const cluster = new SimulatedCluster({ seed: 11, members, mayStop: true });
-    cluster.run(1_000_000);
-    expect(putAndAwaitApplied(cluster, 'before')).toBe(true);
-    const victim = cluster.ids.find((id) => id !== cluster.leader()) as number;
-    const sentTypes: string[] = [];
-    cluster.filter = (from, _, message) => {
-      if (from === victim && !isRegistration(message)) sentTypes.push(message.type);
-      return 'deliver';
-    };
-    replaceDirectory(cluster, victim);
-    cluster.run(1_000_000);
-    expect(cluster.stopped.get(victim)).toMatchObject({ code: 'DirectoryReplaced' });
-    expect(sentTypes).toEqual([]);
-    expect(putAndAwaitApplied(cluster, 'after')).toBe(true);
-    expect(cluster.stopped.size).toBe(1);
-  });
+  it.each([3, 5])(
+    'stops with DirectoryReplaced and never votes, while the rest of %i members continue (R26)',
+    (members) => {
+      const cluster = new SimulatedCluster({ seed: 11, members, mayStop: true });
+      cluster.run(1_000_000);
+      expect(putAndAwaitApplied(cluster, 'before')).toBe(true);
+      const victim = cluster.ids.find((id) => id !== cluster.leader()) as number;
+      const sentTypes: string[] = [];
+      cluster.filter = (from, _, message) => {
+        if (from === victim && !isRegistration(message)) sentTypes.push(message.type);
+        return 'deliver';
+      };
+      replaceDirectory(cluster, victim);
+      cluster.run(1_000_000);
+      expect(cluster.stopped.get(victim)).toMatchObject({ code: 'DirectoryReplaced' });
+      expect(sentTypes).toEqual([]);
+      expect(putAndAwaitApplied(cluster, 'after')).toBe(true);
+      expect(cluster.stopped.size).toBe(1);
+    },
+  );
 
   /**
    * Wipes the last member. Its messages reach only `receiversBefore` until the wipe, and only `receiversAfter`
    * afterwards. Returns which of its incarnations completed registration.
    */
-  function findVotingIncarnations(members: number, receiversBefore: readonly number[], receiversAfter: readonly number[]): string[] {
+  function findVotingIncarnations(
+    members: number,
+    receiversBefore: readonly number[],
+    receiversAfter: readonly number[],
+  ): string[] {
     const cluster = new SimulatedCluster({ seed: 3, members, mayStop: true });
     const voters = new Set<string>();
     let receivers = receiversBefore;

@@ -59,7 +59,7 @@ export class AgreedMembers extends Archived {
   }
 
   /** Returns the newest membership that this member knows and belongs to, or null if there is none. */
-  knownTo(member: number): Membership | null {
+  getKnownMembership(member: number): Membership | null {
     const nowUs = this.#options.nowUs();
     const decision = this.#decisions.findLast(({ atUs, membership: { epoch, members } }) => {
       return members.includes(member) && atUs + this.#delayUs(member, epoch) <= nowUs;
@@ -72,7 +72,9 @@ export class AgreedMembers extends Archived {
     const removal = this.#decisions.find(({ membership: { members } }, i) => {
       return !members.includes(member) && this.#decisions[i - 1]?.membership.members.includes(member) === true;
     });
-    return removal !== undefined && removal.atUs + this.#delayUs(member, removal.membership.epoch) <= this.#options.nowUs();
+    return (
+      removal !== undefined && removal.atUs + this.#delayUs(member, removal.membership.epoch) <= this.#options.nowUs()
+    );
   }
 
   #delayUs(member: number, epoch: number): number {
@@ -109,7 +111,8 @@ export class AgreedMembers extends Archived {
       const rest = learners.filter((id) => id !== learner);
       candidateChanges.push([[...voters, learner], rest], [[...others, learner], rest], [[...others, learner], rest]);
     }
-    if (others.length >= VOTERS_MIN) candidateChanges.push([others, learners], [others, [...learners, voter as number]]);
+    if (others.length >= VOTERS_MIN)
+      candidateChanges.push([others, learners], [others, [...learners, voter as number]]);
     const allowedChanges = candidateChanges.filter(([votes, follows]) =>
       mayAdvanceEpoch(this.latest, voting, { members: [...votes, ...follows], voters: votes }),
     );

@@ -9,7 +9,7 @@ import {
   type RegisterRequest,
   type Tag,
 } from '../../../registers/index.ts';
-import { includes, laterTag } from '../../../registers/version.ts';
+import { dominatesOrEquals, laterTag } from '../../../registers/version.ts';
 import { json, jsonMap, jsonSet } from '../../simulation/json-codecs.ts';
 import { toHex } from './hexadecimal.ts';
 
@@ -72,8 +72,8 @@ export class RegistersInvariants extends Archived {
     return Object.fromEntries(this.#counts) as Record<CounterName, number>;
   }
 
-  onAsked(request: RegisterRequest): void {
-    this.#siblings.onAsked(request);
+  onRequest(request: RegisterRequest): void {
+    this.#siblings.onRequest(request);
   }
 
   onAnswer(member: number, request: RegisterRequest, outcome: RegisterOutcome): void {
@@ -144,7 +144,7 @@ export class RegistersInvariants extends Archived {
     if (beforeCrash === undefined) return;
     const reportForgotten = (what: string) =>
       this.#violated('Memory', `member ${member} starts again, and has forgotten ${what}`);
-    if (!includes(after.vector, beforeCrash.vector))
+    if (!dominatesOrEquals(after.vector, beforeCrash.vector))
       reportForgotten(`that it had seen ${beforeCrash.vector}: it says ${after.vector}`);
     if (beforeCrash.joined && !after.joined) reportForgotten('that it takes part in majorities');
     for (const [key, tag] of beforeCrash.tags) {
@@ -162,8 +162,8 @@ export class RegistersInvariants extends Archived {
   }
 
   /** Checks the acknowledged writes. Called when every running member is idle. */
-  judge(members: readonly (SiblingHolder & { readonly tagOf: (key: string) => Tag | null })[]): void {
-    this.#siblings.judge(members);
+  check(members: readonly (SiblingHolder & { readonly tagOf: (key: string) => Tag | null })[]): void {
+    this.#siblings.check(members);
     for (const { key, tag, member: holder } of this.#acknowledgedTags.values()) {
       for (const { member, tagOf } of members) {
         if (compareTags(tagOf(key), tag) >= 0) continue;
@@ -224,7 +224,7 @@ export class SiblingInvariants extends Archived {
     this.#violated = violated;
   }
 
-  onAsked(request: RegisterRequest): void {
+  onRequest(request: RegisterRequest): void {
     if (request.type !== 'writeSibling') return;
     const wasGiven = request.context.length === 0 || this.#valuesByContext.has(toHex(request.context));
     if (!wasGiven) this.#uncheckedKeys.add(request.key);
@@ -251,7 +251,7 @@ export class SiblingInvariants extends Archived {
   }
 
   /** Checks all siblings. Called when every running member is idle. */
-  judge(members: readonly SiblingHolder[]): void {
+  check(members: readonly SiblingHolder[]): void {
     for (const { member, siblingsOf } of members) {
       const names = new Map<string, ReadonlySet<string>>();
       for (const { key, value, replaced, member: holder } of this.#acknowledged) {

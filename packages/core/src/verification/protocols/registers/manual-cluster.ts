@@ -53,7 +53,7 @@ class Member {
 
 interface MoveOptions {
   readonly learners?: readonly number[];
-  readonly told?: readonly number[];
+  readonly notify?: readonly number[];
 }
 
 type SiblingWriteRequest = Extract<RegisterRequest, { type: 'writeSibling' }>;
@@ -74,11 +74,11 @@ export class RegistersCluster {
   readonly members = new Map<number, Member>();
   /** Return true to drop a message. */
   cut: (from: number, to: number, message: RegisterMessage) => boolean = () => false;
-  /** Return true to hold a message in `kept` until the test releases it. */
-  keep: (from: number, to: number, message: RegisterMessage) => boolean = () => false;
-  kept: InFlightMessage[] = [];
+  /** Return true to hold a message in `heldMessages` until the test releases it. */
+  holdFilter: (from: number, to: number, message: RegisterMessage) => boolean = () => false;
+  heldMessages: InFlightMessage[] = [];
   /** Members whose disks do not complete any write. */
-  readonly slow = new Set<number>();
+  readonly slowDisks = new Set<number>();
   nowUs = 0;
   tracer: RegistersTracer | null = null;
   /** Settings for members that are started from now on. */
@@ -102,7 +102,7 @@ export class RegistersCluster {
   }
 
   /** Changes the membership and starts new members. Notifies all members, or only those in `told`. */
-  move(voters: readonly number[], { learners = [], told }: MoveOptions = {}): void {
+  move(voters: readonly number[], { learners = [], notify }: MoveOptions = {}): void {
     const { epoch, first, voters: before } = this.#membership;
     const members = [...voters, ...learners].sort((a, b) => a - b);
     this.#membership = { epoch: epoch + 1, first, members, voters, before };
@@ -112,11 +112,11 @@ export class RegistersCluster {
       this.members.set(id, new Member(id * 100 + 1, wall));
       this.start(id);
     }
-    for (const id of told ?? members) this.tell(id);
+    for (const id of notify ?? members) this.sendMembership(id);
   }
 
   /** Notifies a member of the latest membership. */
-  tell(id: number): void {
+  sendMembership(id: number): void {
     if (this.member(id).alive) this.step(id, { type: 'move', membership: this.#membership });
   }
 
@@ -218,7 +218,7 @@ export class RegistersCluster {
   }
 
   /** Advances time, then returns the response to a request as a string. */
-  later(request: number, us = 400 * MS): string | null {
+  runAndGetOutcome(request: number, us = 400 * MS): string | null {
     this.run(us);
     return this.told(request);
   }
@@ -247,8 +247,8 @@ export class RegistersCluster {
   }
 
   release(): void {
-    const kept = this.kept;
-    this.kept = [];
+    const kept = this.heldMessages;
+    this.heldMessages = [];
     for (const envelope of kept) this.#arrive(envelope, true);
     this.deliver();
   }
@@ -311,7 +311,7 @@ export class RegistersCluster {
     for (const id of this.#alive()) {
       const member = this.member(id);
       const last = member.unsynced.at(-1);
-      if (last === undefined || this.slow.has(id)) continue;
+      if (last === undefined || this.slowDisks.has(id)) continue;
       didSync = true;
       member.log.push(...member.unsynced.map(({ record }) => record));
       member.unsynced = [];
@@ -330,7 +330,7 @@ export class RegistersCluster {
     const writer = new ByteWriter();
     writeRegisterMessage(writer, send.message);
     const message = readRegisterMessage(new ByteReader(writer.finish()));
-    if (!released && this.keep(from, to, message)) this.kept.push(envelope);
+    if (!released && this.holdFilter(from, to, message)) this.heldMessages.push(envelope);
     else if (this.member(to).alive && !this.cut(from, to, message)) {
       this.step(to, { type: 'receive', from, epoch, directory, addressee, message }, envelope.sentUs);
     } else this.tracer?.onLost(from, to, message);
@@ -345,7 +345,7 @@ function requestDefaults(level: Level) {
  * Makes member 1 write the key `cause`, and keeps that write from reaching member 3. Returns the token of a session
  * that has seen the write.
  */
-export function causeBeyondReach(cluster: RegistersCluster): Uint8Array | null {
+export function writeHiddenCause(cluster: RegistersCluster): Uint8Array | null {
   cluster.cut = (from, to, message) => {
     const { key } = message.type === 'push' ? message.version : { key: '' };
     return to === 3 && (from === 1 || key === 'cause' || message.type === 'delta' || message.type === 'repair');

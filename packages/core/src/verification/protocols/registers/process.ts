@@ -85,7 +85,7 @@ export class RegistersProcess extends HostedProcess implements Process<Registers
 
   /** Starts the host once this process is a member, and passes it membership changes. */
   #syncMembership(): void {
-    const knownMembership = this.#agreedMembers.knownTo(this.#environment.member);
+    const knownMembership = this.#agreedMembers.getKnownMembership(this.#environment.member);
     if (knownMembership === null) {
       const { clock } = this.#environment.world;
       return clock.wakeAt(clock.monotonicUs() + POLL_US);
@@ -126,7 +126,8 @@ export class RegistersProcess extends HostedProcess implements Process<Registers
   }
 
   #changeMembers(): void {
-    if (this.#agreedMembers.isDue && this.host.epoch === this.#agreedMembers.latest.epoch) this.#onChangeDue(this.host.status().voting);
+    if (this.#agreedMembers.isDue && this.host.epoch === this.#agreedMembers.latest.epoch)
+      this.#onChangeDue(this.host.status().voting);
   }
 
   status(): RegistersMemberStatus {
@@ -146,7 +147,7 @@ export class RegistersProcess extends HostedProcess implements Process<Registers
   }
 
   #submit(pending: PendingRequest): void {
-    this.#invariants.onAsked(pending.request);
+    this.#invariants.onRequest(pending.request);
     this.#pending.set(++this.#lastId, pending);
     this.host.request(this.#lastId, pending.request);
   }

@@ -140,7 +140,7 @@ class RegistersRun implements ProtocolRun<RegistersTypes> {
       if (!areEqual(stateOf(first.member), stateOf(other.member)))
         return `members ${first.member} and ${other.member} differ`;
     }
-    this.#invariants.judge(
+    this.#invariants.check(
       running.map(({ member }) => ({
         member,
         tagOf: (key) => this.#getHighestTag(member, key),

@@ -5,7 +5,7 @@ import { blackout, clock, crash, disk, freeze, network, partition, pause } from 
 import { resolveAliases } from '../../simulation/option-aliases.ts';
 import { type Scenario, scenario, swarm } from '../../simulation/search/scenario.ts';
 import { counted, type ScenarioOptions, seconds } from '../../simulation/search/spec.ts';
-import { keepsInitialData, causalSessions, honestAnswers, strongLinearizable } from './checks.ts';
+import { causalSessions, honestAnswers, keepsInitialData, strongLinearizable } from './checks.ts';
 import { registers } from './protocol.ts';
 import { QUICK_REGISTERS, type RegistersSimulationOptions, type RegistersTypes } from './types.ts';
 import { INITIAL, levels, SIBLINGS } from './workload.ts';

@@ -25,7 +25,8 @@ describe.each([
       const { replacements = 0, repairs = 0 } = new Run(spec, candidateSeed).play().counts;
       return replacements > 0 && repairs > 0;
     };
-    const seed = [1, 2, 3, 4, 5, 6, 7].find(hasRepairAndReplacement) ?? expect.fail('No seed has a repair and a replacement.');
+    const seed =
+      [1, 2, 3, 4, 5, 6, 7].find(hasRepairAndReplacement) ?? expect.fail('No seed has a repair and a replacement.');
     const uninterruptedRun = new Run(spec, seed).play();
     let run = new Run(spec, seed);
     for (let steps = 1; run.step(); steps++) {

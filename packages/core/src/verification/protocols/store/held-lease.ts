@@ -81,7 +81,8 @@ export class LeaseLiveness extends Archived {
     if (isRepair(fault)) return this.#endFaults(member, (repairType) => repairType === fault.type);
     const { costs, until } = FAULTS[fault.type];
     const repairType = costs === 'damage' ? 'never' : until;
-    if (repairType !== undefined) this.#ongoingFaults.set(member, [...(this.#ongoingFaults.get(member) ?? []), repairType]);
+    if (repairType !== undefined)
+      this.#ongoingFaults.set(member, [...(this.#ongoingFaults.get(member) ?? []), repairType]);
     this.#lastFaultUs.set(member, this.#context.nowUs());
   }
 

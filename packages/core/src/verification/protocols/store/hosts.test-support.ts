@@ -31,10 +31,10 @@ interface HostsOptions extends Pick<StoreOptions<never, never>, 'durable' | 'sna
  * simulator's invariants expect a single cluster, so they are disabled here. Tests compare the data instead.
  */
 export class Hosts {
-  readonly made: StoreCluster<RaftMessage> | StoreCluster<PaxosMessage>;
+  readonly simulation: StoreCluster<RaftMessage> | StoreCluster<PaxosMessage>;
   readonly ids: readonly number[];
   /** The events that each member has reported to its operator: warning codes, or `waits` if it waits to be added. */
-  readonly said = new Map<number, string[]>();
+  readonly reports = new Map<number, string[]>();
   /** The member list for each member's next start. */
   readonly #memberLists = new Map<number, readonly number[]>();
   #writeCount = 0;
@@ -46,10 +46,10 @@ export class Hosts {
       raft: () => this.#createUncheckedCluster(seed, hosts, RAFT_DEFINITION, options),
       paxos: () => this.#createUncheckedCluster(seed, hosts, PAXOS_DEFINITION, options),
     };
-    this.made = clusters[name]();
-    this.ids = this.made.ids;
+    this.simulation = clusters[name]();
+    this.ids = this.simulation.ids;
     // The simulation starts all members automatically, so stop and wipe them.
-    for (const id of this.ids) this.made.wipe(id);
+    for (const id of this.ids) this.simulation.wipe(id);
   }
 
   #createUncheckedCluster<Message extends object, Rules, Invariants extends StoreInvariants<Message>>(
@@ -93,7 +93,7 @@ export class Hosts {
       onEffect: (member, effect) => {
         const report = effect.type === 'warning' ? effect.code : effect.type;
         if (report === effect.type && report !== 'waits') return;
-        this.said.set(member, [...(this.said.get(member) ?? []), report]);
+        this.reports.set(member, [...(this.reports.get(member) ?? []), report]);
       },
       onPersisted: noop,
       onStatus: noop,
@@ -109,38 +109,38 @@ export class Hosts {
   start(members: readonly number[], list: readonly number[]): void {
     for (const member of members) {
       this.#memberLists.set(member, list);
-      this.made.restart(member);
+      this.simulation.restart(member);
     }
   }
 
   stop(members: readonly number[]): void {
-    for (const member of members) this.made.crash(member);
+    for (const member of members) this.simulation.crash(member);
   }
 
   run(seconds = 3): void {
-    this.made.run(seconds * SECOND_US);
+    this.simulation.run(seconds * SECOND_US);
   }
 
   status(member: number): StoreStatus {
-    return this.made.member(member).status() ?? expect.fail(`member ${member} is down`);
+    return this.simulation.member(member).status() ?? expect.fail(`member ${member} is down`);
   }
 
   /** Writes another key through this member. Returns the key, or null if the member did not acknowledge it. */
   write(member: number): string | null {
     const key = `${member} wrote ${++this.#writeCount}`;
-    const id = this.made.propose(member, { type: 'put', key: utf8(key), value: utf8('') });
-    this.made.runUntil(() => this.made.outcome(id).type !== 'pending', 2 * SECOND_US);
-    return this.made.outcome(id).type === 'applied' ? key : null;
+    const id = this.simulation.propose(member, { type: 'put', key: utf8(key), value: utf8('') });
+    this.simulation.runUntil(() => this.simulation.outcome(id).type !== 'pending', 2 * SECOND_US);
+    return this.simulation.outcome(id).type === 'applied' ? key : null;
   }
 
   /** Writes three keys, which the member must acknowledge. */
-  writeAll(member: number): readonly string[] {
+  writeThreeKeys(member: number): readonly string[] {
     return [1, 2, 3].map(() => this.write(member) ?? expect.fail(`member ${member} acknowledges no write`));
   }
 
   /** Returns the keys that a running member has. */
   keys(member: number): readonly string[] {
-    const bytes = this.made.member(member).stateBytes() ?? expect.fail(`member ${member} is down`);
+    const bytes = this.simulation.member(member).stateBytes() ?? expect.fail(`member ${member} is down`);
     const machine = new KvStateMachine();
     machine.load(new ByteReader(bytes));
     const result = machine.query({ type: 'range', key: utf8('\0'), rangeEnd: utf8('\0') });
@@ -155,12 +155,13 @@ export class Hosts {
 
   /** Adds a waiting member as a voter to the cluster of another member. */
   add(cluster: number, member: number): void {
-    for (let i = 0; i < 20 && !this.made.voters(member).includes(member); i++) {
-      const change = this.made.voters(cluster).includes(member) || this.#isMember(cluster, member) ? 'promote' : 'add';
-      this.made.control(this.status(cluster).leader, exactChanges(`${change} ${member}`));
+    for (let i = 0; i < 20 && !this.simulation.voters(member).includes(member); i++) {
+      const change =
+        this.simulation.voters(cluster).includes(member) || this.#isMember(cluster, member) ? 'promote' : 'add';
+      this.simulation.control(this.status(cluster).leader, exactChanges(`${change} ${member}`));
       this.run(1);
     }
-    expect(this.made.voters(member)).toContain(member);
+    expect(this.simulation.voters(member)).toContain(member);
   }
 
   #isMember(cluster: number, member: number): boolean {

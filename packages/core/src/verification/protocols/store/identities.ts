@@ -37,39 +37,39 @@ export class Identities extends Archived {
     const previous = this.#byHost.get(host);
     if (previous?.directory === NEXT_DIRECTORY) this.#byHost.set(host, { ...previous, directory });
     else if (previous?.directory !== directory) this.#byHost.set(host, { directory, member: host, role: 'founder' });
-    const identity = this.of(host);
+    const identity = this.get(host);
     this.#byDirectory.set(directory, identity.member);
     return identity;
   }
 
-  of(host: number): Identity {
+  get(host: number): Identity {
     return this.#byHost.get(host) ?? { directory: NEXT_DIRECTORY, member: host, role: 'founder' };
   }
 
   /** Returns the host on which a member currently runs, or 0. */
-  hostOf(member: number): number {
+  findHost(member: number): number {
     for (const [host, identity] of this.#byHost)
       if (identity.member === member && identity.role !== 'applicant') return host;
     return 0;
   }
 
-  senderOf(directory: number): number | undefined {
+  findSender(directory: number): number | undefined {
     return this.#byDirectory.get(directory);
   }
 
   /** Called when the host has moved its damaged files aside. It will apply for a new ID with its next directory. */
-  onSetAside(host: number): void {
-    this.#byHost.set(host, { ...this.of(host), directory: NEXT_DIRECTORY, role: 'applicant' });
+  onFilesQuarantined(host: number): void {
+    this.#byHost.set(host, { ...this.get(host), directory: NEXT_DIRECTORY, role: 'applicant' });
   }
 
   onAdmitted(host: number, member: number): void {
-    this.#byHost.set(host, { ...this.of(host), member, role: 'newcomer' });
+    this.#byHost.set(host, { ...this.get(host), member, role: 'newcomer' });
   }
 
   /**
    * Delivers a notice to a host. Notices bypass the simulated network, so even a leader that is cut off delivers them.
    */
-  post(host: number, notice: ReplacementNotice): void {
+  deliverNotice(host: number, notice: ReplacementNotice): void {
     this.#notices.set(host, notice);
   }
 

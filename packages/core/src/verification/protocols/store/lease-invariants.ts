@@ -37,19 +37,19 @@ export class LeaseSafety extends Archived {
     return this.#context.nowUs();
   }
 
-  get living(): number {
+  get liveCount(): number {
     return this.#liveLeases.size;
   }
 
-  get ranOut(): number {
+  get expiredCount(): number {
     return [...this.#records.values()].filter(({ ranOutUs }) => ranOutUs > 0).length;
   }
 
-  get keptAlive(): number {
+  get keepAliveCount(): number {
     return this.#keepAliveCount;
   }
 
-  onAsked(request: KvRequest): void {
+  onRequest(request: KvRequest): void {
     if (request.type === 'leaseRevoke') this.#getOrCreateRecord(request.id).isGivenUp = true;
   }
 

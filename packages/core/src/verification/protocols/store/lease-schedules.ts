@@ -18,9 +18,9 @@ export interface LeaseScheduleOptions<Message extends { readonly type: string },
   /** Returns a three-member cluster with lease reads enabled. */
   readonly newCluster: (sabotage: Sabotage, seed: number) => StoreCluster<Message>;
   /** The message type that requests a vote or promise. */
-  readonly request: Message['type'];
+  readonly voteRequestType: Message['type'];
   /** Whether this message is the first one of an election. Default: every request. */
-  readonly begins?: (message: Message) => boolean;
+  readonly startsCampaign?: (message: Message) => boolean;
   /** The message type with which a follower responds to its leader. */
   readonly answer: Message['type'];
 }
@@ -29,15 +29,15 @@ type Schedule<Sabotage> = (sabotage: Sabotage, seed: number, recording?: Recordi
 
 export function leaseSchedules<Message extends { readonly type: string }, Sabotage>({
   newCluster,
-  request,
-  begins = ({ type }) => type === request,
+  voteRequestType,
+  startsCampaign = ({ type }) => type === voteRequestType,
   answer,
 }: LeaseScheduleOptions<Message, Sabotage>) {
   /** Returns a cluster in which member 1 leads, holds a read lease and has written "old". */
   const startWithLease = (sabotage: Sabotage, seed: number, recording?: Recording): StoreCluster<Message> => {
     const cluster = withRecording(newCluster(sabotage, seed), recording);
     cluster.runUntil(() => cluster.status().every((status) => status?.registered === true), 3_000_000);
-    cluster.filter = (from, _, { type }) => (type === request && from !== 1 ? 'drop' : 'deliver');
+    cluster.filter = (from, _, { type }) => (type === voteRequestType && from !== 1 ? 'drop' : 'deliver');
     cluster.runUntil(() => cluster.member(1).status()?.role === 'leader', 3_000_000);
     cluster.filter = null;
     cluster.propose(1, { type: 'put', key: KEY, value: utf8('old') });
@@ -54,7 +54,7 @@ export function leaseSchedules<Message extends { readonly type: string }, Sabota
     cluster.partition([1], [2]);
     let isHeld = false;
     cluster.filter = (from, to, message) => {
-      if (!begins(message) || from !== 2 || to !== 3) return 'deliver';
+      if (!startsCampaign(message) || from !== 2 || to !== 3) return 'deliver';
       isHeld = true;
       return 'hold';
     };
@@ -71,7 +71,7 @@ export function leaseSchedules<Message extends { readonly type: string }, Sabota
   /** Leader 1 asks member 2 to take over, and is partitioned before it hears of the election. */
   const handOver: Schedule<Sabotage> = (sabotage, seed, recording) => {
     const cluster = startWithLease(sabotage, seed, recording);
-    cluster.filter = (_, to, { type }) => (type === request && to === 1 ? 'drop' : 'deliver');
+    cluster.filter = (_, to, { type }) => (type === voteRequestType && to === 1 ? 'drop' : 'deliver');
     cluster.transferLeadership(1, 2);
     cluster.runUntil(() => cluster.member(2).status()?.role === 'candidate', ELECTION_TIMEOUT_US / 4);
     cluster.partition([1], [2, 3]);

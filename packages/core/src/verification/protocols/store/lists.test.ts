@@ -12,53 +12,58 @@ describe.each(PROTOCOLS)('%s members restarted with a different member list', (n
     [1, 5],
     [2, 5],
     [3, 5],
-  ])('members keep their data if the list grows from %i to %i members, and the new ones wait to be added', (oldSize, newSize) => {
-    const hosts = new Hosts(name, { seed: 7 });
-    const [oldMembers, allMembers] = [firstIds(oldSize), firstIds(newSize)];
-    const newMembers = allMembers.slice(oldSize);
-    hosts.start(oldMembers, oldMembers);
-    hosts.run();
-    const keys = hosts.writeAll(1);
-    hosts.stop(oldMembers);
+  ])(
+    'members keep their data if the list grows from %i to %i members, and the new ones wait to be added',
+    (oldSize, newSize) => {
+      const hosts = new Hosts(name, { seed: 7 });
+      const [oldMembers, allMembers] = [firstIds(oldSize), firstIds(newSize)];
+      const newMembers = allMembers.slice(oldSize);
+      hosts.start(oldMembers, oldMembers);
+      hosts.run();
+      const keys = hosts.writeThreeKeys(1);
+      hosts.stop(oldMembers);
 
-    hosts.start(allMembers, allMembers);
-    hosts.run();
-    for (const member of oldMembers) expect(hosts.keys(member)).toEqual(keys);
-    for (const member of newMembers) expect([hosts.waits(member), hosts.said.get(member)]).toEqual([true, ['waits']]);
-    const allKeys = [...keys, ...hosts.writeAll(1)].sort();
+      hosts.start(allMembers, allMembers);
+      hosts.run();
+      for (const member of oldMembers) expect(hosts.keys(member)).toEqual(keys);
+      for (const member of newMembers)
+        expect([hosts.waits(member), hosts.reports.get(member)]).toEqual([true, ['waits']]);
+      const allKeys = [...keys, ...hosts.writeThreeKeys(1)].sort();
 
-    // The new members remember that a cluster exists, so they do not bootstrap one later either.
-    hosts.stop(allMembers);
-    hosts.start(newMembers, allMembers);
-    hosts.run();
-    for (const member of newMembers) expect(hosts.write(member)).toBeNull();
+      // The new members remember that a cluster exists, so they do not bootstrap one later either.
+      hosts.stop(allMembers);
+      hosts.start(newMembers, allMembers);
+      hosts.run();
+      for (const member of newMembers) expect(hosts.write(member)).toBeNull();
 
-    hosts.start(oldMembers, allMembers);
-    hosts.run();
-    for (const member of newMembers) hosts.add(1, member);
-    hosts.run();
-    for (const member of allMembers) expect([hosts.made.voters(member), hosts.keys(member)]).toEqual([allMembers, allKeys]);
-  });
+      hosts.start(oldMembers, allMembers);
+      hosts.run();
+      for (const member of newMembers) hosts.add(1, member);
+      hosts.run();
+      for (const member of allMembers)
+        expect([hosts.simulation.voters(member), hosts.keys(member)]).toEqual([allMembers, allKeys]);
+    },
+  );
 
   it('members keep their data if the new members have bootstrapped another cluster, and both clusters warn', () => {
     const hosts = new Hosts(name, { seed: 7 });
     hosts.start([1], [1]);
     hosts.run();
-    let keys = hosts.writeAll(1);
+    let keys = hosts.writeThreeKeys(1);
     hosts.stop([1]);
     hosts.start([2, 3, 4, 5], firstIds(5));
     hosts.run();
-    const otherClusterKeys = hosts.writeAll(2);
+    const otherClusterKeys = hosts.writeThreeKeys(2);
     for (const list of [[1], firstIds(5)]) {
       hosts.start([1], list);
       hosts.run();
       expect(hosts.keys(1)).toEqual(keys);
-      keys = [...keys, ...hosts.writeAll(1)].sort();
+      keys = [...keys, ...hosts.writeThreeKeys(1)].sort();
       hosts.stop([1]);
     }
     for (const member of [2, 3, 4, 5]) expect(hosts.keys(member)).toEqual(otherClusterKeys);
-    expect(hosts.said.get(1)).toContain('OtherCluster');
-    expect([2, 3, 4, 5].flatMap((member) => hosts.said.get(member) ?? [])).toContain('OtherCluster');
+    expect(hosts.reports.get(1)).toContain('OtherCluster');
+    expect([2, 3, 4, 5].flatMap((member) => hosts.reports.get(member) ?? [])).toContain('OtherCluster');
   });
 
   it('members keep their data if each first ran as a single-member cluster', () => {
@@ -66,7 +71,7 @@ describe.each(PROTOCOLS)('%s members restarted with a different member list', (n
     const keys = firstIds(3).map((member) => {
       hosts.start([member], [member]);
       hosts.run();
-      return hosts.writeAll(member);
+      return hosts.writeThreeKeys(member);
     });
     hosts.stop(firstIds(3));
     hosts.start(firstIds(3), firstIds(3));
@@ -79,7 +84,7 @@ describe.each(PROTOCOLS)('%s members restarted with a different member list', (n
     const hosts = new Hosts(name, { seed: 7 });
     hosts.start(firstIds(3), firstIds(3));
     hosts.run();
-    const keys = hosts.writeAll(1);
+    const keys = hosts.writeThreeKeys(1);
     hosts.stop(firstIds(3));
     hosts.start([1], [1]);
     hosts.run();
@@ -96,14 +101,14 @@ describe.each(PROTOCOLS)('%s members restarted with a different member list', (n
     hosts.run();
     hosts.start([4], []);
     hosts.add(1, 4);
-    hosts.writeAll(1);
+    hosts.writeThreeKeys(1);
     hosts.run();
     const { lastIndex, cluster } = hosts.status(4);
     hosts.stop(firstIds(4));
-    for (const member of firstIds(3)) hosts.made.wipe(member);
+    for (const member of firstIds(3)) hosts.simulation.wipe(member);
     hosts.start(firstIds(3), firstIds(4));
     hosts.run();
-    const otherClusterKeys = hosts.writeAll(1);
+    const otherClusterKeys = hosts.writeThreeKeys(1);
     hosts.start([4], firstIds(4));
     hosts.run();
     expect(hosts.status(4)).toMatchObject({ lastIndex, cluster });
@@ -117,7 +122,7 @@ describe.each(PROTOCOLS)('%s members restarted with a different member list', (n
     const acknowledged: { readonly key: string; readonly cluster: number | undefined }[] = [];
     for (let step = 0; step < 40; step++) {
       const member = 1 + randomBelow(5);
-      const isUp = hosts.made.member(member).alive;
+      const isUp = hosts.simulation.member(member).alive;
       if (!isUp)
         hosts.start(
           [member],
@@ -128,7 +133,7 @@ describe.each(PROTOCOLS)('%s members restarted with a different member list', (n
         const key = hosts.write(member);
         if (key !== null) acknowledged.push({ key, cluster: hosts.status(member).cluster });
       }
-      hosts.made.run(randomBelow(400_000));
+      hosts.simulation.run(randomBelow(400_000));
     }
     hosts.start(firstIds(5), firstIds(5));
     hosts.run(5);

@@ -29,7 +29,7 @@ import type { LeaseSafety } from './lease-invariants.ts';
 import { planChanges } from './membership.ts';
 import { intercept, ObservedDurableKv, ObservedStateMachine, type Observer, observeReplica } from './observed.ts';
 import { StoreRequests } from './requests.ts';
-import { type DiskPath, noSabotage, type Sabotage } from './sabotage.ts';
+import { type DiskInterceptor, noSabotage, type Sabotage } from './sabotage.ts';
 import { QUICK, type StoreOptions, type StoreOutcome, type StoreStatus } from './types.ts';
 import { WatchReaders } from './watched.ts';
 
@@ -56,7 +56,7 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
   readonly #leaseHolder: LeaseHolder | null;
   readonly #lessor: Lessor;
   readonly #machine: StateMachine<KvResult, KvRequest, KvResult>;
-  readonly #disk: DiskPath;
+  readonly #disk: DiskInterceptor;
   /** The durable store, or null if the state is in memory. */
   readonly #storage: FileStorage | null;
   readonly #durable: ObservedDurableKv | null;
@@ -146,7 +146,7 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
     // Data written by an older version has no checksums until the backfill reaches it, so corruption there is
     // undetectable.
     if (this.#durable?.openStore?.checksums.state !== 'complete') return;
-    this.#storage?.rot.plan(pick);
+    this.#storage?.rot.scheduleCorruption(pick);
     this.#invariants.watches.rotten.add(this.#environment.member);
   }
 
@@ -166,7 +166,7 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
     this.#leaseHolder?.onTurn(nowUs, this.#driver);
     this.#driver.turn();
     const wasRead = this.#readState(() => {
-      this.#watchReaders.readNews();
+      this.#watchReaders.poll();
       this.#maintain(nowUs);
       return true;
     });

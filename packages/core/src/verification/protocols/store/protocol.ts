@@ -30,9 +30,9 @@ import { Identities } from './identities.ts';
 import type { StoreInvariants } from './invariants.ts';
 import { withLargeValues } from './large-values.ts';
 import { LeaseSafety } from './lease-invariants.ts';
-import { isWalkComplete, hasClaimedSlot, voters } from './membership.ts';
+import { hasClaimedSlot, isWalkComplete, voters } from './membership.ts';
 import { StoreProcess } from './process.ts';
-import { MAX_MEMBER, ReplacingProcess, chooseRecovery } from './replacing-process.ts';
+import { chooseRecovery, MAX_MEMBER, ReplacingProcess } from './replacing-process.ts';
 import { answerOf, encodeStoreRequest, lost } from './requests.ts';
 import type { StoreOptions, StoreOutcome, StoreStatus, StoreTypes } from './types.ts';
 
@@ -152,22 +152,22 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
 
   onCrashed(host: number): void {
     // A just-admitted applicant already has its new ID, and has not participated under either ID.
-    this.invariants.onCrash(this.#identities.of(host).member);
+    this.invariants.onCrash(this.#identities.get(host).member);
   }
 
   onWiped(host: number): void {
-    this.invariants.onWiped(this.#identities.of(host).member);
+    this.invariants.onWiped(this.#identities.get(host).member);
   }
 
   recover(host: number, error: Error): 'restart' | 'wipe' | null {
     const recovery = this.#options.autoReplace === true ? chooseRecovery(error) : null;
-    if (recovery === 'wipe') this.#identities.onSetAside(host);
+    if (recovery === 'wipe') this.#identities.onFilesQuarantined(host);
     return recovery;
   }
 
   counts(): Readonly<Record<string, number>> {
     const { elections, appliedIndex, acknowledgedIndex, snapshotsInstalled, membershipChanges } = this.invariants;
-    const { keptAlive: leasesKeptAlive, ranOut: leasesRanOut } = this.promises;
+    const { keepAliveCount: leasesKeptAlive, expiredCount: leasesRanOut } = this.promises;
     const walked = isWalkComplete(this.#configuration) ? 1 : 0;
     return {
       elections,
@@ -222,9 +222,9 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
       return `member ${member} has applied ${appliedIndex} of ${last} and its log ends at ${lastIndex}`;
     }
     // Clients have stopped renewing their leases, so wait until all have expired.
-    if (promises.living > 0) return `${promises.living} leases have not run out`;
+    if (promises.liveCount > 0) return `${promises.liveCount} leases have not run out`;
     const first = defined(members[0], 'some member runs').member;
-    const hostOf = (member: number): number => this.#identities.hostOf(member) || member;
+    const hostOf = (member: number): number => this.#identities.findHost(member) || member;
     const states = members.map(({ member }) => stateOf(hostOf(member)));
     if (states.includes(null)) return `member ${members[states.indexOf(null)]?.member} has a damaged store`;
     for (const [i, { member }] of members.entries()) {

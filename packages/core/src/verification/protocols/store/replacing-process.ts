@@ -38,7 +38,7 @@ export function chooseRecovery(error: Error): 'restart' | 'wipe' | null {
 }
 
 /** The member's driver and clients. */
-export interface Replaceable extends Process<StoreStatus> {
+export interface ReplaceableMember extends Process<StoreStatus> {
   changeMembership(changes: readonly MembershipChange[]): void;
   stateBytes(): Uint8Array | null;
 }
@@ -48,7 +48,7 @@ export interface ReplacingOptions {
   readonly identities: Identities;
   readonly rules: Partial<ReplacementRules>;
   /** Creates the member. Its environment uses member IDs where the simulation uses hosts. */
-  readonly create: (environment: Environment<StoreOutcome>, joins: boolean) => Replaceable;
+  readonly create: (environment: Environment<StoreOutcome>, joins: boolean) => ReplaceableMember;
 }
 
 export class ReplacingProcess implements Process<StoreStatus> {
@@ -57,7 +57,7 @@ export class ReplacingProcess implements Process<StoreStatus> {
   readonly #create: ReplacingOptions['create'];
   readonly #replacements: Replacements;
   #identity: Identity;
-  #member: Replaceable;
+  #member: ReplaceableMember;
   #nextCheckUs = 0;
 
   constructor({ environment, identities, rules, create }: ReplacingOptions) {
@@ -76,7 +76,7 @@ export class ReplacingProcess implements Process<StoreStatus> {
   onFrame(host: number, frame: Uint8Array): void {
     if (this.#isApplicant) return;
     // A frame begins with its sender's directory.
-    this.#member.onFrame(this.#identities.senderOf(new ByteReader(frame).varint()) ?? host, frame);
+    this.#member.onFrame(this.#identities.findSender(new ByteReader(frame).varint()) ?? host, frame);
   }
 
   onDisk(token: number, result: DiskResult): void {
@@ -93,7 +93,7 @@ export class ReplacingProcess implements Process<StoreStatus> {
 
   onControl(command: Control): void {
     const memberFields = ['to', 'peer'].filter((field) => field in command);
-    const members = memberFields.map((field) => [field, this.#identities.of(Number(command[field])).member]);
+    const members = memberFields.map((field) => [field, this.#identities.get(Number(command[field])).member]);
     this.#member.onControl({ ...command, ...Object.fromEntries(members) });
   }
 
@@ -132,7 +132,7 @@ export class ReplacingProcess implements Process<StoreStatus> {
     return this.#identity.role === 'applicant';
   }
 
-  #newMember(): Replaceable {
+  #newMember(): ReplaceableMember {
     const { member, role } = this.#identity;
     return this.#create({ ...this.#environment, member, world: this.#newWorld() }, role !== 'founder');
   }
@@ -140,7 +140,7 @@ export class ReplacingProcess implements Process<StoreStatus> {
   #newWorld(): World {
     const { clock, disk, network, random } = this.#environment.world;
     const send = (member: number, frame: Uint8Array): void => {
-      const host = this.#isApplicant ? 0 : this.#identities.hostOf(member);
+      const host = this.#isApplicant ? 0 : this.#identities.findHost(member);
       if (host !== 0 && host !== this.#environment.member) network.send(host, frame);
     };
     // An applicant (a member that waits for a new ID) receives no frames, so only its own timer makes it poll for a
@@ -168,8 +168,8 @@ export class ReplacingProcess implements Process<StoreStatus> {
       const host = getAddress(formerMember);
       const notice = this.#replacements.noticeFor(status, formerMember.id);
       if (notice === null || formerMember.id === status.member) continue;
-      this.#identities.post(host, notice);
-      const { role, directory } = this.#identities.of(host);
+      this.#identities.deliverNotice(host, notice);
+      const { role, directory } = this.#identities.get(host);
       if (role !== 'applicant') continue;
       const applicant = { former: formerMember.id, directory, context: Uint8Array.of(host), isSameVersion: true };
       const admission = this.#replacements.admit(nowUs, status, applicant);

@@ -80,7 +80,7 @@ export class StoreRequests extends Archived {
   /** Registers a request. `send` passes it to the driver and returns the driver's ID for it. */
   ask(id: number, request: KvRequest, send: () => number): void {
     const { promises } = this.#options;
-    promises.onAsked(request);
+    promises.onRequest(request);
     this.#pending.set(send(), { id, atUs: promises.nowUs });
   }
 

@@ -52,13 +52,13 @@ function start(protocol: keyof typeof PROTOCOLS, seed: number, members = 3) {
     const [first, ...others] = cluster.ids.map((id) => cluster.member(id).stateBytes() as Uint8Array);
     expect(others.every((state) => equalBytes(state, first as Uint8Array))).toBe(true);
   };
-  return { cluster, write, replace, agreed: agreedVersions, settle };
+  return { cluster, write, replace, agreedVersions, settle };
 }
 
 describe.each(['raft', 'paxos'] as const)('with %s, an upgrade of the state machine’s rules version', (protocol) => {
   it('takes effect once every member supports it, at the same log index on all members (K20)', () => {
     for (const seed of SEEDS) {
-      const { cluster, write, replace, agreed: agreedVersions, settle } = start(protocol, seed);
+      const { cluster, write, replace, agreedVersions, settle } = start(protocol, seed);
       write(5);
       for (const member of [1, 2, 3]) {
         expect(agreedVersions(), `seed ${seed}`).toEqual([0, 0, 0]);
@@ -76,7 +76,7 @@ describe.each(['raft', 'paxos'] as const)('with %s, an upgrade of the state mach
 
   it('stops only a member that is downgraded to the old binary (K21)', () => {
     for (const seed of SEEDS) {
-      const { cluster, write, replace, agreed: agreedVersions, settle } = start(protocol, seed);
+      const { cluster, write, replace, agreedVersions, settle } = start(protocol, seed);
       for (const member of [1, 2, 3]) {
         write(5);
         settle();
@@ -98,7 +98,7 @@ describe.each(['raft', 'paxos'] as const)('with %s, an upgrade of the state mach
   });
 
   it('takes effect in a single-member cluster (K20)', () => {
-    const { cluster, write, replace, agreed: agreedVersions } = start(protocol, 1, 1);
+    const { cluster, write, replace, agreedVersions } = start(protocol, 1, 1);
     write(5);
     replace(1, 1);
     expect(cluster.runUntil(() => agreedVersions()[0] === 1, 10_000_000)).toBe(true);

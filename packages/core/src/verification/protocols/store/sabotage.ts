@@ -13,7 +13,7 @@ import type { Clock, DiskResult, World } from '../../../world/world.ts';
 import type { StoreOutcome } from './types.ts';
 
 /** Intercepts a member's disk I/O: `world` receives its operations, and `onResult` may alter their results. */
-export interface DiskPath {
+export interface DiskInterceptor {
   readonly world: World;
   readonly onResult: (token: number, result: DiskResult) => DiskResult;
 }
@@ -51,7 +51,7 @@ export interface Sabotage<Message, Rules> {
   readonly watchRules: Partial<WatchRules>;
   /** Whether the member serves clients before it has caught up with what was committed when it started. */
   readonly servesAtOnce: boolean;
-  readonly disk: (path: DiskPath) => DiskPath;
+  readonly disk: (path: DiskInterceptor) => DiskInterceptor;
   readonly outcome: (outcome: StoreOutcome) => StoreOutcome;
   /** Whether each proposal is repeated under a new ID: immediately, or together with the next proposal. */
   readonly proposesAgain: 'never' | 'at once' | 'later';

@@ -13,7 +13,7 @@ export class StoreRot extends Archived {
   /** A random value that selects the record and the bit to flip, or null if no corruption is pending. */
   #selector: number | null = null;
 
-  plan(selector: number): void {
+  scheduleCorruption(selector: number): void {
     this.#selector = selector;
   }
 

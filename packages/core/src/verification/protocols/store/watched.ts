@@ -210,7 +210,7 @@ export class WatchReaders {
   }
 
   /** Called after each tick of the member. */
-  readNews(): void {
+  poll(): void {
     this.#readOnce();
     // A reader whose revision was compacted reconnects now, because the run may end before the member's next tick.
     if (this.#seen === null) this.#readOnce();

@@ -7,7 +7,7 @@ import type { KvRequest, KvResult } from '../../../kv/index.ts';
 import type { DiskOperation, World } from '../../../world/world.ts';
 import type { RaftSabotage } from '../raft/protocol.ts';
 import { intercept, WrappedStateMachine } from '../store/observed.ts';
-import type { DiskPath, SabotagedMember, Sabotage as StoreSabotage } from '../store/sabotage.ts';
+import type { DiskInterceptor, SabotagedMember, Sabotage as StoreSabotage } from '../store/sabotage.ts';
 
 /** Returns rules under which half of the members count as a majority for the given purpose. */
 export function halfIsEnough<Purpose>(
@@ -16,7 +16,8 @@ export function halfIsEnough<Purpose>(
 ) {
   const half = (members: number): number => Math.max(1, Math.floor(members / 2));
   return {
-    majority: (members: number, requestedPurpose: Purpose) => (requestedPurpose === purpose ? half(members) : majority(members, requestedPurpose)),
+    majority: (members: number, requestedPurpose: Purpose) =>
+      requestedPurpose === purpose ? half(members) : majority(members, requestedPurpose),
   };
 }
 
@@ -100,7 +101,7 @@ export function skipDiskOperations(isSkipped: (operation: DiskOperation) => bool
 
 /** Reports success for failed disk operations of these types. */
 export function ignoreDiskErrors(types: readonly DiskOperation['type'][]): RaftSabotage['disk'] {
-  return ({ world, onResult }: DiskPath): DiskPath => {
+  return ({ world, onResult }: DiskInterceptor): DiskInterceptor => {
     const watchedTokens = new Set<number>();
     return {
       world: withDisk(world, (token, operation) => {

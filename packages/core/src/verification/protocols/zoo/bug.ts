@@ -69,7 +69,8 @@ export interface BugInjector<Change, BuggyConfig, Types extends ProtocolTypes> {
 }
 
 /** The definition of an injected bug. Its ID begins with the rule that it violates, and `also` lists further rules. */
-export interface BugDefinition<Change, BuggyConfig, Types extends ProtocolTypes> extends Pick<Bug, 'breaks' | 'source'> {
+export interface BugDefinition<Change, BuggyConfig, Types extends ProtocolTypes>
+  extends Pick<Bug, 'breaks' | 'source'> {
   readonly also?: readonly string[];
   /** What the bug changes in every member. */
   readonly change: Change;

@@ -117,7 +117,10 @@ class ScheduleClients {
     const { process, intent } = request;
     const { completion, value } = answerOf(outcome);
     const isSuccessfulRead = completion === 'ok' && intent.f === 'read';
-    this.#add(completion, process, { ...intent, value: isSuccessfulRead ? ((value as KvAnswer).kvs[0]?.value ?? null) : 'ok' });
+    this.#add(completion, process, {
+      ...intent,
+      value: isSuccessfulRead ? ((value as KvAnswer).kvs[0]?.value ?? null) : 'ok',
+    });
   }
 
   #add(type: HistoryEvent['type'], process: number, intent: Intent): void {

@@ -44,7 +44,7 @@ function createNemesis({ members, seed, sources = ALL_SOURCES, swarm = true, bud
   const onFault = (fault: Fault): void => void injected.push({ atUs: simulation.nowUs, fault });
   const options = { sources, swarm, budget, paceUs: PACE_US, untilUs: 3_000 * MS, onFault };
   const nemesis = new Nemesis(simulation, options);
-  return { simulation, nemesis, broken: injected };
+  return { simulation, nemesis, injected };
 }
 
 function getDamagedMembers(injected: readonly InjectedFault[]): Set<number> {
@@ -65,7 +65,7 @@ describe('the fault budget', () => {
     let maxDamaged = 0;
     fc.assert(
       fc.property(fc.integer({ min: 1, max: 7 }), fc.nat(100_000), (members, seed) => {
-        const { simulation, broken: injected } = createNemesis({ members, seed, swarm: false });
+        const { simulation, injected } = createNemesis({ members, seed, swarm: false });
         simulation.run(3_000 * MS);
         const damaged = getDamagedMembers(injected).size;
         maxDamaged = Math.max(maxDamaged, damaged);
@@ -82,7 +82,7 @@ describe('the fault budget', () => {
     const countMaxDamaged = (budget: FaultBudget): number => {
       let max = 0;
       for (let seed = 1; seed <= 10; seed++) {
-        const { simulation, broken: injected } = createNemesis({
+        const { simulation, injected } = createNemesis({
           members: 3,
           seed,
           sources: [disk.lost(), disk.error()],
@@ -119,12 +119,12 @@ describe('the nemesis (fault injector)', () => {
       const copy = createNemesis({ members: 5, seed, sources, swarm: false });
       copy.simulation.load(bytes);
       expect(copy.simulation.save()).toEqual(bytes);
-      const countBefore = original.broken.length;
+      const countBefore = original.injected.length;
       for (const each of [original, copy]) each.simulation.run(2_300 * MS);
-      expect(copy.broken).toEqual(original.broken.slice(countBefore));
+      expect(copy.injected).toEqual(original.injected.slice(countBefore));
       expect(copy.simulation.hash).toBe(original.simulation.hash);
-      const lastPause = original.broken.slice(0, countBefore).findLast(({ fault }) => fault.type === 'pause');
-      const nextResume = original.broken.slice(countBefore).find(({ fault }) => fault.type === 'resume');
+      const lastPause = original.injected.slice(0, countBefore).findLast(({ fault }) => fault.type === 'pause');
+      const nextResume = original.injected.slice(countBefore).find(({ fault }) => fault.type === 'resume');
       if (lastPause !== undefined && nextResume !== undefined) midPlanSaves++;
     }
     expect(midPlanSaves).toBeGreaterThan(3);
@@ -148,7 +148,7 @@ describe('the nemesis (fault injector)', () => {
   });
 
   it('injects nothing after it was stopped, not even the rest of a plan (D7)', () => {
-    const { simulation, nemesis, broken: injected } = createNemesis({ members: 3, seed: 2, swarm: false });
+    const { simulation, nemesis, injected } = createNemesis({ members: 3, seed: 2, swarm: false });
     simulation.run(1_000 * MS);
     const countBefore = injected.length;
     expect(countBefore).toBeGreaterThan(3);
@@ -158,7 +158,7 @@ describe('the nemesis (fault injector)', () => {
   });
 
   it('starts no incident after the fault phase', () => {
-    const { simulation, broken: injected } = createNemesis({ members: 3, seed: 3, sources: [crash()], swarm: false });
+    const { simulation, injected } = createNemesis({ members: 3, seed: 3, sources: [crash()], swarm: false });
     simulation.run(10_000 * MS);
     expect(injected.length).toBeGreaterThan(3);
     expect(Math.max(...injected.map(({ atUs }) => atUs))).toBeLessThanOrEqual(3_000 * MS);

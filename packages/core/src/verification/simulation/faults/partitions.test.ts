@@ -35,7 +35,8 @@ function getCutLinks(shape: Shape, members: number, seed: number, leader = 0): S
 }
 
 const memberIds = (members: number): number[] => Array.from({ length: members }, (_, i) => i + 1);
-const isCut = (cutLinks: Set<string>, a: number, b: number): boolean => cutLinks.has(`${a}>${b}`) || cutLinks.has(`${b}>${a}`);
+const isCut = (cutLinks: Set<string>, a: number, b: number): boolean =>
+  cutLinks.has(`${a}>${b}`) || cutLinks.has(`${b}>${a}`);
 /** Returns the members that `from` still reaches directly in both directions. */
 const getReachable = (cutLinks: Set<string>, members: number, from: number): number[] =>
   memberIds(members).filter((to) => to !== from && !isCut(cutLinks, from, to));

@@ -79,7 +79,9 @@ function pickLinks(shape: Shape, scene: Scene, draw: Draw): Links {
     }
     case 'ring':
       return shuffledIds.flatMap((from, i) =>
-        shuffledIds.filter((_, j) => j !== i && !areNeighbours(i, j, shuffledIds.length)).map((to) => [from, to] as const),
+        shuffledIds
+          .filter((_, j) => j !== i && !areNeighbours(i, j, shuffledIds.length))
+          .map((to) => [from, to] as const),
       );
   }
 }

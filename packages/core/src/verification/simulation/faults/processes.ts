@@ -106,7 +106,10 @@ export function rollingRestart(options: { readonly graceMs?: number } = {}): Fau
   const configuredGraceMs = options.graceMs;
   if (configuredGraceMs !== undefined && FAULTS.terminate.fields.graceMs.read(configuredGraceMs) === undefined) {
     const expected = FAULTS.terminate.fields.graceMs.text;
-    throw new PolderError('InvalidArgument', `\`graceMs\` of \`rollingRestart\` is ${configuredGraceMs}: give ${expected}`);
+    throw new PolderError(
+      'InvalidArgument',
+      `\`graceMs\` of \`rollingRestart\` is ${configuredGraceMs}: give ${expected}`,
+    );
   }
   return source('rolling restart', 2, (scene, draw) => {
     // A deployment waits until all members are back.

@@ -251,7 +251,7 @@ class ParticipantsModel<M extends Message, State> implements Model<WorldState, A
     const self = this.#createSelf(member, { timers, storing, messages, draws });
     const participant = this.#options.create(self);
     if (!isStart) participant.state = JSON.parse(JSON.stringify(before.state));
-    draws.use(() => act(participant));
+    draws.run(() => act(participant));
     const state: Json = JSON.parse(JSON.stringify(participant.state));
     const after = withMember(world, member, { state, timers: [...timers].sort(), storing });
     return { ...after, messages: messages.sort() };

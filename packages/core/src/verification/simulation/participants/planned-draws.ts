@@ -34,7 +34,7 @@ export class PlannedDraws {
   }
 
   /** Runs `action`, and swallows the error that an unplanned draw throws to abort it. */
-  use(action: () => void): void {
+  run(action: () => void): void {
     try {
       action();
     } catch (error) {

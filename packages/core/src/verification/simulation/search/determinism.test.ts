@@ -82,7 +82,9 @@ describe('the event queue', () => {
       const currentEvent = { timeUs: queued.timeUs, timer: queued.event.type === 'timer', sequence: queued.sequence };
       const isSameCategory = currentEvent.timer === previous.timer;
       const isOrdered = isSameCategory ? currentEvent.sequence > previous.sequence : previous.timer;
-      expect(currentEvent.timeUs > previous.timeUs || (currentEvent.timeUs === previous.timeUs && isOrdered)).toBe(true);
+      expect(currentEvent.timeUs > previous.timeUs || (currentEvent.timeUs === previous.timeUs && isOrdered)).toBe(
+        true,
+      );
       previous = currentEvent;
     }
     expect(queue.size).toBe(0);

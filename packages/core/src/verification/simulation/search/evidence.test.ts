@@ -183,7 +183,7 @@ describe('the coverage of a campaign', () => {
       const orders = new EventOrderSketch({ members: 1, kindOf: ([kind = 0]) => kind }, []);
       for (let n = 0; n < 20_000; n++) {
         const frame = new Uint8Array([scaled(draw(seed, 0, 0, n), kinds)]);
-        orders.note({ timeUs: n, sequence: n, event: { type: 'frame', member: 1, from: 2, frame } });
+        orders.record({ timeUs: n, sequence: n, event: { type: 'frame', member: 1, from: 2, frame } });
       }
       return orders.sample(seed);
     };

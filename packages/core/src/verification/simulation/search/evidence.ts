@@ -146,7 +146,7 @@ export class EventOrderSketch {
     this.#hashLimit = campaignSample.length < SAMPLE_SIZE ? HASH_RANGE : lastHash(campaignSample) + 1;
   }
 
-  note({ event }: QueuedEvent): void {
+  record({ event }: QueuedEvent): void {
     if (event.type === 'timer' || event.type === 'turn') return;
     const kind = event.type === 'frame' ? this.#kindOf(event.frame) : NON_FRAME_KIND_OFFSET + EVENT_KINDS[event.type];
     const recentKinds = (((this.#recentKinds[event.member] ?? 0) << 8) | kind) >>> 0;

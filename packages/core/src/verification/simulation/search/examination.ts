@@ -45,7 +45,7 @@ export function* runExamined<Types extends ProtocolTypes>(
     begin: () => {
       const newRun = new Run(spec, seed);
       orders = new EventOrderSketch(newRun.simulation.protocol, before?.orders ?? []);
-      newRun.simulation.trace = (queued) => orders.note(queued);
+      newRun.simulation.trace = (queued) => orders.record(queued);
       return newRun;
     },
   };
@@ -103,7 +103,9 @@ export function* rerunAndCompare<Types extends ProtocolTypes>(
   const same = run.over ? second.hash === first.hash : second.hashes.every((hash, i) => hash === first.hashes[i]);
   if (same && change === null) return null;
   const { canBeSaved = true } = run.simulation.protocol;
-  const explanation = canBeSaved ? explainDivergence(spec, first.seed, change) : `${change ?? DIVERGED}\n  ${ASYNC_CAUSES_HINT}`;
+  const explanation = canBeSaved
+    ? explainDivergence(spec, first.seed, change)
+    : `${change ?? DIVERGED}\n  ${ASYNC_CAUSES_HINT}`;
   return `the same seed gave a different run: ${explanation}`;
 }
 

@@ -139,7 +139,10 @@ export function describeUnknownOperations<Request>({ script }: Trace, workload: 
  * Samples the operations of one client that always succeeds, until all wanted names have occurred. Returns the names
  * that occurred, or null if the workload cannot be sampled like this.
  */
-function sampleOperationNames<Request>(workload: Workload<Request>, wantedNames: ReadonlySet<string>): Set<string> | null {
+function sampleOperationNames<Request>(
+  workload: Workload<Request>,
+  wantedNames: ReadonlySet<string>,
+): Set<string> | null {
   const random = new RandomStreams(1);
   const known = new Map<string, Intent>();
   const names = new Set<string>();

@@ -292,7 +292,8 @@ export class Run<Types extends ProtocolTypes> {
     const next = nextStage(this.#state.course, this.#spec.eventually.length);
     if (this.#isComplete) return next;
     // Members that have just recovered may have dropped requests, so they are probed once more.
-    if (this.#state.course.stage === 'answering' && this.#findUnanswered(0) !== null) return { stage: 'probing', owed: 0 };
+    if (this.#state.course.stage === 'answering' && this.#findUnanswered(0) !== null)
+      return { stage: 'probing', owed: 0 };
     const isLast = this.#state.course.stage === 'settling' && next.stage === 'over';
     return isLast && this.#injectAfterwards() ? { stage: 'probing', owed: 0 } : next;
   }

@@ -29,7 +29,9 @@ test('a multi-seed report lists the fault sources that never injected a fault, n
   const faultyScenario = echoScenario.faults(crash(), partition(), leaderChurn(), leaderReturns()).check(acceptAll);
   const report = faultyScenario.run({ seeds: 12 });
   expect(idleFaults(report)).toEqual(['partition', 'leader churn', 'leader returns']);
-  expect(addReports(faultyScenario.run({ seeds: 5 }), faultyScenario.run({ from: 6, seeds: 7 })).struck).toEqual(report.struck);
+  expect(addReports(faultyScenario.run({ seeds: 5 }), faultyScenario.run({ from: 6, seeds: 7 })).struck).toEqual(
+    report.struck,
+  );
   // `struck` counts the faults injected by each source. Reports from older versions lack it.
   const { struck: _, ...legacyReport } = report;
   expect(idleFaults(addReports(report, legacyReport))).toEqual([]);

@@ -58,7 +58,10 @@ describe('shrinking', () => {
 
   it('keeps two faults if both are needed, and an operation if it is needed', () => {
     const twoFaultScenario = withInvariant('Not both', (view) => hasFault(view, 'pause') && hasFault(view, 'crash'));
-    expect(listStepKinds(twoFaultScenario.shrink(findFailingTrace(twoFaultScenario)).trace)).toEqual(['crash', 'pause']);
+    expect(listStepKinds(twoFaultScenario.shrink(findFailingTrace(twoFaultScenario)).trace)).toEqual([
+      'crash',
+      'pause',
+    ]);
     // A client whose member is paused or dies never learns the outcome.
     const asked = withInvariant('No doubt', ({ operations }) => operations.info > 0);
     const { trace } = asked.shrink(findFailingTrace(asked));

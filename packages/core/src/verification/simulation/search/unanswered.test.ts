@@ -29,7 +29,9 @@ describe('an operation that nobody answers', () => {
   it('causes a Liveness violation that names the member and the operation, in a run without faults', () => {
     const [firstViolation] = droppingScenario((member) => member === 4).run({ seeds: 5 }).violations;
     expect(firstViolation?.rule).toBe('Liveness');
-    expect(firstViolation?.sentence).toContain('member 4 never answered the operation "time x". Answer every operation');
+    expect(firstViolation?.sentence).toContain(
+      'member 4 never answered the operation "time x". Answer every operation',
+    );
   });
 
   it('is also detected in a scenario with faults', () => {

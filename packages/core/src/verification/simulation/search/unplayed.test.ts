@@ -1,16 +1,20 @@
 import { describe, expect, it } from 'vitest';
 import { generalRaft } from '../../protocols/raft/searches.ts';
 import { kv } from '../../protocols/store/workloads/kv.ts';
-import { readsAndWrites, registerScenario, DUPLICATE_WRITE_TRACE } from './register.test-support.ts';
+import { DUPLICATE_WRITE_TRACE, readsAndWrites, registerScenario } from './register.test-support.ts';
 import type { ScriptStep, Trace } from './trace.ts';
 
-const getReplayWarnings = (trace: Trace, scenario = registerScenario()): readonly string[] => scenario.replay(trace).unplayed;
+const getReplayWarnings = (trace: Trace, scenario = registerScenario()): readonly string[] =>
+  scenario.replay(trace).unplayed;
 const [first, ...others] = DUPLICATE_WRITE_TRACE.script as readonly [ScriptStep, ...ScriptStep[]];
 const [frame] = DUPLICATE_WRITE_TRACE.frames;
 
 describe('the warnings about trace steps that could not be replayed', () => {
   it('reports messages that the protocol no longer has', () => {
-    expect(registerScenario().replay(DUPLICATE_WRITE_TRACE)).toMatchObject({ violation: { rule: 'Linearizability' }, unplayed: [] });
+    expect(registerScenario().replay(DUPLICATE_WRITE_TRACE)).toMatchObject({
+      violation: { rule: 'Linearizability' },
+      unplayed: [],
+    });
     expect(registerScenario('request').replay(DUPLICATE_WRITE_TRACE)).toMatchObject({
       violation: null,
       unplayed: ['The protocol has no message "ask". It has "request", "have".'],
@@ -35,13 +39,17 @@ describe('the warnings about trace steps that could not be replayed', () => {
       ...readsAndWrites(2),
       begin: () => ({ f: 'read', key: 'x', value: null }),
     });
-    expect(getReplayWarnings(trace, readOnlyScenario)).toEqual(['The workload "register" has no operation "write". It has "read".']);
+    expect(getReplayWarnings(trace, readOnlyScenario)).toEqual([
+      'The workload "register" has no operation "write". It has "read".',
+    ]);
   });
 
   it('reports files that were too short to be damaged', () => {
     const rot = { type: 'rot', member: 2, file: 'values', offset: 9_000, bit: 1 } as const;
     const trace: Trace = { ...DUPLICATE_WRITE_TRACE, frames: [], script: [{ atUs: 1, do: 'fault', fault: rot }] };
-    expect(getReplayWarnings(trace)).toEqual(['The file "values" of member 2 was not damaged, because it had only 0 bytes.']);
+    expect(getReplayWarnings(trace)).toEqual([
+      'The file "values" of member 2 was not damaged, because it had only 0 bytes.',
+    ]);
   });
 
   it('recognizes operations that the workload generates only after others', () => {
@@ -50,6 +58,8 @@ describe('the warnings about trace steps that could not be replayed', () => {
     const script = ['acquire', 'release'].map((f, i) => {
       return { ...step, atUs: 1_000 + i * 10_000, operation: { ...step.operation, f } } as ScriptStep;
     });
-    expect(getReplayWarnings({ ...DUPLICATE_WRITE_TRACE, scenario: 'raft', frames: [], script }, scenario as never)).toEqual([]);
+    expect(
+      getReplayWarnings({ ...DUPLICATE_WRITE_TRACE, scenario: 'raft', frames: [], script }, scenario as never),
+    ).toEqual([]);
   });
 });

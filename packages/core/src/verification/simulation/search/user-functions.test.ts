@@ -28,18 +28,40 @@ const cases: readonly (readonly [
   give: (returned: never) => TestScenario,
   answers: readonly unknown[],
 ])[] = [
-  ['The check "Mine"', (returnValue) => shortScenario().check(check('Mine', () => returnValue)), [{ result: 'valid', sentence: '' }]],
+  [
+    'The check "Mine"',
+    (returnValue) => shortScenario().check(check('Mine', () => returnValue)),
+    [{ result: 'valid', sentence: '' }],
+  ],
   [
     '`add` of the check "Mine"',
     (returnValue) =>
-      shortScenario().check({ begin: () => ({ name: 'Mine', add: () => returnValue, judge: () => VALID }) } satisfies Check),
+      shortScenario().check({
+        begin: () => ({ name: 'Mine', add: () => returnValue, judge: () => VALID }),
+      } satisfies Check),
     [null],
   ],
   ['`holds` of "Mine"', (returnValue) => shortScenario().always({ name: 'Mine', holds: () => returnValue }), [true]],
-  ['`holds` of "Mine"', (returnValue) => shortScenario({ always: [{ name: 'Mine', holds: () => returnValue }] }), [true]],
-  ['`holds` of "Mine"', (returnValue) => shortScenario().eventually('Mine', { withinUs: 1_000, holds: () => returnValue }), [true]],
-  ['The function of `sometimes` "Mine"', (returnValue) => shortScenario().sometimes('Mine', () => returnValue), [true, false]],
-  ['`settled`', (returnValue) => shortScenario({ settled: () => returnValue }).eventually('Mine', { withinUs: 1_000 }), [null]],
+  [
+    '`holds` of "Mine"',
+    (returnValue) => shortScenario({ always: [{ name: 'Mine', holds: () => returnValue }] }),
+    [true],
+  ],
+  [
+    '`holds` of "Mine"',
+    (returnValue) => shortScenario().eventually('Mine', { withinUs: 1_000, holds: () => returnValue }),
+    [true],
+  ],
+  [
+    'The function of `sometimes` "Mine"',
+    (returnValue) => shortScenario().sometimes('Mine', () => returnValue),
+    [true, false],
+  ],
+  [
+    '`settled`',
+    (returnValue) => shortScenario({ settled: () => returnValue }).eventually('Mine', { withinUs: 1_000 }),
+    [null],
+  ],
   ['`leads`', (returnValue) => shortScenario({ leads: () => returnValue }).sometimes('Mine', leads), [true, false]],
   ['`replicas`', (returnValue) => scenario({ ...settings, replicas: () => returnValue }), [recorders(1)]],
   [
@@ -56,7 +78,11 @@ const cases: readonly (readonly [
     (returnValue) => shortScenario({}, { ...broadcasts, name: 'mine', next: () => returnValue }),
     [done(1)],
   ],
-  ['`plan` of the fault "mine"', (returnValue) => shortScenario().faults({ name: 'mine', weight: 1, plan: () => returnValue }), [[]]],
+  [
+    '`plan` of the fault "mine"',
+    (returnValue) => shortScenario().faults({ name: 'mine', weight: 1, plan: () => returnValue }),
+    [[]],
+  ],
 ];
 
 const VALID = { result: 'valid', sentence: '' } as const;
@@ -82,7 +108,8 @@ describe('a user-supplied function of a scenario', () => {
   });
 
   it('may omit `sentence` from a check result', () => {
-    const buildScenario = (result: string): TestScenario => shortScenario().check(check('Mine', () => ({ result }) as never));
+    const buildScenario = (result: string): TestScenario =>
+      shortScenario().check(check('Mine', () => ({ result }) as never));
     expect(buildScenario('valid').run({ seeds: 1 }).violations).toEqual([]);
     expect(buildScenario('invalid').run({ seeds: 1 }).violations).toMatchObject([{ rule: 'Mine' }]);
   });
@@ -97,7 +124,9 @@ describe('what a workload returns', () => {
       return { f: 'tell', key: '', value: sharedList };
     });
     const { history } = shortScenario({}, growingWorkload).record(1);
-    const invokedLengths = history.filter(({ type }) => type === 'invoke').map(({ value }) => (value as number[]).length);
+    const invokedLengths = history
+      .filter(({ type }) => type === 'invoke')
+      .map(({ value }) => (value as number[]).length);
     expect(invokedLengths.slice(0, 3)).toEqual([1, 2, 3]);
     expect(JSON.stringify(history)).not.toContain('-1');
   });

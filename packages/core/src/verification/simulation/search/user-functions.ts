@@ -16,7 +16,11 @@ export function requireVerdict(checker: Judge, returnValue: unknown): Judgement 
   const { result, sentence = 'the check does not say what is wrong', operations = [] } = asRecord(returnValue);
   const isEvent = (each: unknown): boolean => Number.isInteger(asRecord(each)['index']);
   if (result === 'invalid' && !(Array.isArray(operations) && operations.every(isEvent))) {
-    rejectReturnValue(`The check "${checker.name}"`, returnValue, '`operations` that are a list of events of the history');
+    rejectReturnValue(
+      `The check "${checker.name}"`,
+      returnValue,
+      '`operations` that are a list of events of the history',
+    );
   }
   if (RESULTS.includes(result) && typeof sentence === 'string') return { result, sentence, operations } as Judgement;
   const expectedShape = `{ result: 'valid' | 'invalid' | 'unknown', sentence: '…' }`;

@@ -22,7 +22,8 @@ export function drawingOf(steps: readonly StoryStep[], members: number): SpaceTi
   const arrivalTimes = new Map<number, number[]>();
   for (const { atUs, event, causes } of steps) {
     const [sent] = causes;
-    if (event.type === 'received' && sent !== undefined) arrivalTimes.set(sent, [...(arrivalTimes.get(sent) ?? []), atUs]);
+    if (event.type === 'received' && sent !== undefined)
+      arrivalTimes.set(sent, [...(arrivalTimes.get(sent) ?? []), atUs]);
   }
   const missedSendIds = new Set(steps.flatMap(({ event, causes }) => (event.type === 'missed' ? causes : [])));
   const lanes = new Map<number, MemberState>();
@@ -37,7 +38,9 @@ export function drawingOf(steps: readonly StoryStep[], members: number): SpaceTi
   }
   return {
     members: Array.from({ length: members }, (_, i) => i + 1),
-    messages: steps.flatMap((step) => toDrawnMessages(step, arrivalTimes.get(step.id) ?? [], missedSendIds.has(step.id))),
+    messages: steps.flatMap((step) =>
+      toDrawnMessages(step, arrivalTimes.get(step.id) ?? [], missedSendIds.has(step.id)),
+    ),
     changes,
   };
 }

@@ -214,7 +214,11 @@ function withoutValues(pattern: string): string {
 // ── Actions ───────────────────────────────────────────────────────────────────────────────────────────────────────
 
 /** Returns the verb phrase for an action, without its subject. */
-function formatAction(actionEvent: ActionEvent, received: string | undefined, formatDelay: (us: number) => string): string {
+function formatAction(
+  actionEvent: ActionEvent,
+  received: string | undefined,
+  formatDelay: (us: number) => string,
+): string {
   const { deed } = actionEvent;
   switch (deed.type) {
     case 'file':

@@ -53,14 +53,14 @@ export class ProgramActionLog {
     return { ...action, data };
   }
 
-  /** Call this just before a member crashes, and `lossesOf` afterwards. */
+  /** Call this just before a member crashes, and `findLosses` afterwards. */
   beforeCrash(member: number, contents: Contents): void {
     const paths = [...(this.#changedFiles.get(member)?.keys() ?? [])];
     this.#contentsBeforeCrash.set(member, new Map(paths.map((path) => [path, contents(path)])));
   }
 
   /** Returns an event for each file that the crash has changed. */
-  lossesOf(member: number, contents: Contents): StoryEvent[] {
+  findLosses(member: number, contents: Contents): StoryEvent[] {
     const losses: StoryEvent[] = [];
     for (const [path, { lines, sync, isInternal }] of this.#changedFiles.get(member) ?? []) {
       const [old, now] = [this.#contentsBeforeCrash.get(member)?.get(path) ?? null, contents(path)];
@@ -81,9 +81,13 @@ export class ProgramActionLog {
     const changedFile = files.get(path);
     if (action === 'read') return;
     if (action === 'sync' || action === 'begin to sync') {
-      if (changedFile !== undefined && changedFile.sync !== 'done') changedFile.sync = action === 'sync' ? 'done' : 'begun';
+      if (changedFile !== undefined && changedFile.sync !== 'done')
+        changedFile.sync = action === 'sync' ? 'done' : 'begun';
     } else if (action === 'rename' && to !== undefined) {
-      files.set(to, changedFile === undefined || changedFile.sync === 'done' ? { lines, isInternal, sync: 'done' } : changedFile);
+      files.set(
+        to,
+        changedFile === undefined || changedFile.sync === 'done' ? { lines, isInternal, sync: 'done' } : changedFile,
+      );
       files.delete(path);
     } else {
       files.set(path, { lines, isInternal, sync: action === 'remove' ? 'done' : 'none' });
@@ -96,9 +100,14 @@ export class ProgramActionLog {
   #shorten(text: string, other: string | undefined): string {
     if (text.length <= MAX_WHOLE_CHARACTERS) return text;
     let commonLength = 0;
-    while (other !== undefined && commonLength < text.length && text[commonLength] === other[commonLength]) commonLength++;
-    const wordPositions = this.#recentWords.flat().map((word) => text.search(new RegExp(`(?<!\\w)${word}(?!\\w)`, 'u')));
-    const positions = [...new Set([commonLength, ...wordPositions])].filter((position) => position > 0 && position < text.length).slice(0, MAX_EXCERPTS);
+    while (other !== undefined && commonLength < text.length && text[commonLength] === other[commonLength])
+      commonLength++;
+    const wordPositions = this.#recentWords
+      .flat()
+      .map((word) => text.search(new RegExp(`(?<!\\w)${word}(?!\\w)`, 'u')));
+    const positions = [...new Set([commonLength, ...wordPositions])]
+      .filter((position) => position > 0 && position < text.length)
+      .slice(0, MAX_EXCERPTS);
     let [excerpt, end] = ['', 0];
     for (const position of [0, ...positions.sort((a, b) => a - b), text.length]) {
       const start = Math.max(end, position - CONTEXT_CHARACTERS);

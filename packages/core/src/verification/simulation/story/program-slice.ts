@@ -31,7 +31,8 @@ export function programSlice(
   let partitions = 0;
   const keptSteps = steps.filter((step) => {
     const { id, asked, event } = step;
-    if (FRAME_EVENTS.includes(event.type) || ignored.has(asked) || irrelevant.has(asked) || isNoise(event)) return false;
+    if (FRAME_EVENTS.includes(event.type) || ignored.has(asked) || irrelevant.has(asked) || isNoise(event))
+      return false;
     if (event.type === 'healed' || event.type === 'lost' || event.type === 'stopped') return true;
     if (event.type === 'did' && event.deed.type === 'exit') return true;
     if (event.type !== 'fault') return past.has(id) || operations.has(asked) || moments.has(momentKey(step));
@@ -93,7 +94,8 @@ function causalPast(steps: readonly StoryStep[], violation: StoryStep): Readonly
   const past = new Set([violation.id]);
   for (let id = violation.id - 1; id >= 0; id--) {
     const { member, causes, asked, event } = steps[id] as StoryStep;
-    const isProgramStep = event.type === 'changed' || event.type === 'leads' || (event.type === 'did' && !event.byClient);
+    const isProgramStep =
+      event.type === 'changed' || event.type === 'leads' || (event.type === 'did' && !event.byClient);
     const isPast = causeIds.has(id) || operations.has(asked) || (isProgramStep && members.has(member));
     if (!isPast || FRAME_EVENTS.includes(event.type)) continue;
     past.add(id);
@@ -109,7 +111,8 @@ function causalPast(steps: readonly StoryStep[], violation: StoryStep): Readonly
  * timer that is still pending at a crash or at the end, and concurrent timers from one line, which may interfere.
  */
 function withoutIdleTimers(steps: readonly StoryStep[]): readonly StoryStep[] {
-  const getTimerKey = (member: number, { lines: [line] }: ActionEvent): string => `${member} ${line?.file}:${line?.line}`;
+  const getTimerKey = (member: number, { lines: [line] }: ActionEvent): string =>
+    `${member} ${line?.file}:${line?.line}`;
   const incarnations = new Map<number, number>();
   const pendingTimers = new Map<string, number[]>();
   const overlapping = new Set<string>();
@@ -134,6 +137,7 @@ function withoutIdleTimers(steps: readonly StoryStep[]): readonly StoryStep[] {
 function withoutIdleHeal(steps: readonly StoryStep[]): readonly StoryStep[] {
   const healIndex = steps.findIndex(({ event }) => event.type === 'healed');
   const last = steps.at(-1)?.event;
-  const isHealRelevant = steps[healIndex + 1]?.event.type === 'fault' || (last?.type === 'violation' && last.rule === 'Liveness');
+  const isHealRelevant =
+    steps[healIndex + 1]?.event.type === 'fault' || (last?.type === 'violation' && last.rule === 'Liveness');
   return isHealRelevant ? steps : steps.filter(({ event }) => event.type !== 'healed');
 }

@@ -163,7 +163,7 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
 
   onCrash(member: number, isOver: boolean): void {
     const contents = (path: string) => this.#run.simulation.member(member).world.files.contents(path);
-    if (isOver) this.#losses.set(member, this.#actions.lossesOf(member, contents));
+    if (isOver) this.#losses.set(member, this.#actions.findLosses(member, contents));
     else this.#actions.beforeCrash(member, contents);
   }
 

@@ -25,7 +25,9 @@ export function withoutStartUp(steps: readonly StoryStep[]): readonly StoryStep[
   const firstOrdinaryIndex = steps.findIndex((step) => isOrdinaryStatement(step) && (step.asked >= 0 || !hasRequests));
   if (firstOrdinaryIndex < 0) return steps;
   // The transaction of the first ordinary statement began after this commit.
-  const lastCommit = steps.slice(0, firstOrdinaryIndex).findLastIndex((step) => /^\s*commit\b/i.test(getStatement(step) ?? ''));
+  const lastCommit = steps
+    .slice(0, firstOrdinaryIndex)
+    .findLastIndex((step) => /^\s*commit\b/i.test(getStatement(step) ?? ''));
   const isOmitted = (step: StoryStep, index: number): boolean => {
     if (index >= firstOrdinaryIndex || step.asked >= 0 || !isSetupStatement(step)) return false;
     const statement = getStatement(step) ?? '';
@@ -37,7 +39,9 @@ export function withoutStartUp(steps: readonly StoryStep[]): readonly StoryStep[
     (step, index) =>
       isOmitted(step, index) && step.event.type === 'did' && 'error' in step.event.deed && step.event.deed.error,
   );
-  return hasFailed || insertsTwice(steps.filter(isOmitted)) ? steps : steps.filter((step, index) => !isOmitted(step, index));
+  return hasFailed || insertsTwice(steps.filter(isOmitted))
+    ? steps
+    : steps.filter((step, index) => !isOmitted(step, index));
 }
 
 /** Whether an `INSERT` is repeated without a `DELETE` in between. */
@@ -58,6 +62,7 @@ function getStatement({ event }: StoryStep): string | null {
 function isSetupStatement(step: StoryStep): boolean {
   const statement = getStatement(step);
   return (
-    statement !== null && [SCHEMA_OR_SETTING, CATALOG, WITHOUT_TABLE, TRANSACTION].some((pattern) => pattern.test(statement))
+    statement !== null &&
+    [SCHEMA_OR_SETTING, CATALOG, WITHOUT_TABLE, TRANSACTION].some((pattern) => pattern.test(statement))
   );
 }

@@ -187,7 +187,9 @@ describe.each<[string, Scenario<ProtocolTypes>, string]>([
   ['PBFT', generalPbft() as never, 'executed'],
   ['registers', generalRegisters() as never, 'seen'],
 ])('the story of %s', (_, { spec }, field) => {
-  const shortScenario = { spec: { ...spec, options: { ...spec.options, faultPhaseUs: 300_000 } } } as Scenario<ProtocolTypes>;
+  const shortScenario = {
+    spec: { ...spec, options: { ...spec.options, faultPhaseUs: 300_000 } },
+  } as Scenario<ProtocolTypes>;
 
   it('shows the content of messages and the members’ states, and changes nothing in the run', () => {
     const { steps, report } = recordStory(shortScenario, {}, 4);

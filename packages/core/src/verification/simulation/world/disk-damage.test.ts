@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { ByteReader, ByteWriter } from '../../../base/bytes.ts';
-import { append, createDiskWithFile, seeded } from './disk.test-support.ts';
+import { append, createDiskWithFile, createSeededRandom } from './disk.test-support.ts';
 import { SimulatedDisk } from './disk.ts';
 
 const readContents = (disk: SimulatedDisk, file: string): string | null => {
@@ -23,7 +23,7 @@ describe('a full disk', () => {
   it('stays full when its member restarts, until space is freed', () => {
     const disk = createDiskWithFile('abc');
     disk.setFull(true);
-    disk.crash(seeded(1, 3));
+    disk.crash(createSeededRandom(1, 3));
     expect(append(disk, 'a', 'x')).toMatchObject({ code: 'ENOSPC' });
     disk.setFull(false);
     expect(append(disk, 'a', 'x')).toEqual({ type: 'done' });
@@ -57,7 +57,7 @@ describe('a misdirected write', () => {
       const disk = createDiskWithFile('abcdef');
       disk.misdirectNext('a', 0);
       append(disk, 'a', 'XY');
-      disk.crash(seeded(seed, 3));
+      disk.crash(createSeededRandom(seed, 3));
       outcomes.add(readContents(disk, 'a'));
     }
     expect(outcomes).toContain('abcdef');
@@ -65,7 +65,7 @@ describe('a misdirected write', () => {
     disk.misdirectNext('a', 0);
     append(disk, 'a', 'XY');
     disk.execute({ type: 'sync', file: 'a' });
-    disk.crash(seeded(1, 3));
+    disk.crash(createSeededRandom(1, 3));
     expect(readContents(disk, 'a')).toBe('XYcdef\0\0');
   });
 });

@@ -4,7 +4,7 @@ import type { DiskResult } from '../../../world/world.ts';
 import { type RandomBelow, SimulatedDisk } from './disk.ts';
 
 /** Returns a random source that yields one stream of one seed. */
-export function seeded(seed: number, concern: number): RandomBelow {
+export function createSeededRandom(seed: number, concern: number): RandomBelow {
   let n = 0;
   return (bound) => scaled(draw(seed, concern, 0, n++), bound);
 }

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { ByteReader, ByteWriter, utf8 } from '../../../base/bytes.ts';
-import { append, createDiskWithFile, seeded } from './disk.test-support.ts';
+import { append, createDiskWithFile, createSeededRandom } from './disk.test-support.ts';
 import { SimulatedDisk } from './disk.ts';
 
 describe('a simulated disk', () => {
@@ -26,7 +26,7 @@ describe('a simulated disk', () => {
     for (let seed = 0; seed < 200; seed++) {
       const disk = createDiskWithFile('synced');
       append(disk, 'a', '+'.repeat(700));
-      disk.crash(seeded(seed, 2));
+      disk.crash(createSeededRandom(seed, 2));
       const bytes = disk.contents('a') ?? new Uint8Array(0);
       expect(bytes.subarray(0, 6), `seed ${seed}`).toEqual(utf8('synced'));
       lengths.add(bytes.length);
@@ -38,13 +38,13 @@ describe('a simulated disk', () => {
     expect(garbledCount).toBeGreaterThan(20);
   });
 
-  it("may lose a synced file if its directory was not synced", () => {
+  it('may lose a synced file if its directory was not synced', () => {
     const outcomes = new Set<boolean>();
     for (let seed = 0; seed < 20; seed++) {
       const disk = new SimulatedDisk();
       append(disk, 'a', 'x');
       disk.execute({ type: 'sync', file: 'a' });
-      disk.crash(seeded(seed, 2));
+      disk.crash(createSeededRandom(seed, 2));
       outcomes.add(disk.contents('a') !== null);
     }
     expect([...outcomes].sort()).toEqual([false, true]);
@@ -55,7 +55,7 @@ describe('a simulated disk', () => {
     for (let seed = 0; seed < 20; seed++) {
       const disk = createDiskWithFile('x');
       disk.execute({ type: 'rename', file: 'a', to: 'b' });
-      disk.crash(seeded(seed, 2));
+      disk.crash(createSeededRandom(seed, 2));
       outcomes.add(JSON.stringify(disk.execute({ type: 'list' })));
     }
     expect([...outcomes].sort()).toEqual(['{"type":"names","names":["a"]}', '{"type":"names","names":["b"]}']);
@@ -67,7 +67,7 @@ describe('a simulated disk', () => {
       const disk = createDiskWithFile('abc');
       disk.execute({ type: 'truncate', file: 'a', length: 1 });
       disk.execute({ type: 'remove', file: 'a' });
-      disk.crash(seeded(seed, 2));
+      disk.crash(createSeededRandom(seed, 2));
       outcomes.add(String(disk.contents('a')));
     }
     expect([...outcomes].sort()).toEqual(['97', '97,98,99', 'null']);
@@ -80,14 +80,14 @@ describe('a simulated disk', () => {
     expect(disk.execute({ type: 'sync', file: 'a' })).toMatchObject({ type: 'error', code: 'EIO' });
     expect(disk.execute({ type: 'sync', file: 'a' })).toEqual({ type: 'done' });
     expect(disk.contents('a')).toEqual(utf8('alost'));
-    disk.crash(seeded(1, 2));
+    disk.crash(createSeededRandom(1, 2));
     expect(disk.contents('a')).toEqual(utf8('a'));
   });
 
   it('corrupts the chosen bit even if it is already durable', () => {
     const disk = createDiskWithFile('abc');
     disk.corrupt('a', 1, 0);
-    disk.crash(seeded(1, 2));
+    disk.crash(createSeededRandom(1, 2));
     expect(disk.contents('a')).toEqual(utf8('acc'));
   });
 
@@ -102,8 +102,8 @@ describe('a simulated disk', () => {
       disk.save(writer);
       const copy = new SimulatedDisk();
       copy.load(new ByteReader(writer.finish()));
-      disk.crash(seeded(seed, 2));
-      copy.crash(seeded(seed, 2));
+      disk.crash(createSeededRandom(seed, 2));
+      copy.crash(createSeededRandom(seed, 2));
       for (const name of ['a', 'b', 'c']) expect(copy.contents(name), `seed ${seed}`).toEqual(disk.contents(name));
     }
   });

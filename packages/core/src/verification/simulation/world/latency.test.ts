@@ -107,7 +107,9 @@ describe('latencies', () => {
     expect(mean(samples) / ((alpha * 1_000) / (alpha - 1))).toBeCloseTo(1, 1.5);
     for (const multiple of [2, 4, 10]) {
       const expectedFraction = multiple ** -alpha;
-      expect(Math.abs(fractionAbove(samples, multiple * 1_000) / expectedFraction - 1)).toBeLessThan(multiple < 10 ? 0.1 : 0.3);
+      expect(Math.abs(fractionAbove(samples, multiple * 1_000) / expectedFraction - 1)).toBeLessThan(
+        multiple < 10 ? 0.1 : 0.3,
+      );
     }
   });
 
@@ -165,7 +167,19 @@ describe('latencies', () => {
 describe('a whole run', () => {
   it('uses no Math function whose results differ between engines (D3)', () => {
     const { hash } = generalRaft().record(3);
-    const engineDependentFunctions = ['log', 'log2', 'log10', 'log1p', 'exp', 'expm1', 'pow', 'sin', 'cos', 'tan', 'cbrt'] as const;
+    const engineDependentFunctions = [
+      'log',
+      'log2',
+      'log10',
+      'log1p',
+      'exp',
+      'expm1',
+      'pow',
+      'sin',
+      'cos',
+      'tan',
+      'cbrt',
+    ] as const;
     for (const name of [...engineDependentFunctions, 'random' as const]) {
       vi.spyOn(Math, name).mockImplementation(() => {
         throw new Error(`Math.${name} is used`);

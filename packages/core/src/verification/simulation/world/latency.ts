@@ -97,7 +97,8 @@ function sampleMixtureUs(parts: readonly MixturePart[], from: number, to: number
   let range = TWO_TO_32;
   for (const [i, { perMillion, latency }] of parts.entries()) {
     const intervalWidth = i === parts.length - 1 ? range : (perMillion / 1_000_000) * TWO_TO_32;
-    if (remainder < intervalWidth) return sampleUs(latency, from, to, Math.floor((remainder / intervalWidth) * TWO_TO_32));
+    if (remainder < intervalWidth)
+      return sampleUs(latency, from, to, Math.floor((remainder / intervalWidth) * TWO_TO_32));
     remainder -= intervalWidth;
     range -= intervalWidth;
   }

@@ -8,7 +8,9 @@ const EPOCH_MS = Date.UTC(2024, 0, 1);
 
 const driftArbitrary = fc.integer({ min: -MAX_DRIFT_PPM, max: MAX_DRIFT_PPM });
 /** Changes of drift, each `afterUs` after the previous one. */
-const changesArbitrary = fc.array(fc.record({ afterUs: fc.nat(10 * SECOND_US), driftPpm: driftArbitrary }), { maxLength: 6 });
+const changesArbitrary = fc.array(fc.record({ afterUs: fc.nat(10 * SECOND_US), driftPpm: driftArbitrary }), {
+  maxLength: 6,
+});
 type Changes = readonly { readonly afterUs: number; readonly driftPpm: number }[];
 
 function applyChanges(driftChanges: Changes): { clock: MemberClock; nowUs: number } {
@@ -81,19 +83,24 @@ describe("a member's clock", () => {
 
   it('is restored from its saved bytes', () => {
     fc.assert(
-      fc.property(changesArbitrary, fc.integer({ min: -100_000, max: 100_000 }), fc.nat(SECOND_US), (driftChanges, stepMs, laterUs) => {
-        const { clock, nowUs } = applyChanges(driftChanges);
-        clock.step(stepMs);
-        const writer = new ByteWriter();
-        clock.save(writer);
-        const copy = new MemberClock();
-        copy.load(new ByteReader(writer.finish()));
-        expect(copy.driftPpm).toBe(clock.driftPpm);
-        for (const atUs of [nowUs, nowUs + laterUs]) {
-          expect(copy.monotonicUs(atUs)).toBe(clock.monotonicUs(atUs));
-          expect(copy.wallMs(atUs)).toBe(clock.wallMs(atUs));
-        }
-      }),
+      fc.property(
+        changesArbitrary,
+        fc.integer({ min: -100_000, max: 100_000 }),
+        fc.nat(SECOND_US),
+        (driftChanges, stepMs, laterUs) => {
+          const { clock, nowUs } = applyChanges(driftChanges);
+          clock.step(stepMs);
+          const writer = new ByteWriter();
+          clock.save(writer);
+          const copy = new MemberClock();
+          copy.load(new ByteReader(writer.finish()));
+          expect(copy.driftPpm).toBe(clock.driftPpm);
+          for (const atUs of [nowUs, nowUs + laterUs]) {
+            expect(copy.monotonicUs(atUs)).toBe(clock.monotonicUs(atUs));
+            expect(copy.wallMs(atUs)).toBe(clock.wallMs(atUs));
+          }
+        },
+      ),
     );
   });
 

@@ -50,7 +50,7 @@ describe("a member's wake-up", () => {
     expect(harness.wokenAtUs).toEqual([atUs]);
   });
 
-  it("a wake-up fires once, as soon as the clock reaches its time, even if the drift changes", () => {
+  it('a wake-up fires once, as soon as the clock reaches its time, even if the drift changes', () => {
     const changes = fc.array(fc.record({ afterUs: fc.nat(300_000), driftPpm: ppm }), { maxLength: 5 });
     fc.assert(
       fc.property(changes, fc.integer({ min: 1, max: 1_000_000 }), (driftChanges, wakeAtUs) => {

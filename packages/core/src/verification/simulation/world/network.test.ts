@@ -51,7 +51,7 @@ class TestNetwork {
   }
 
   /** Sends frames of three kinds over the links, one every 100 µs. */
-  chatter(count: number, fromUs = 0): void {
+  sendFrames(count: number, fromUs = 0): void {
     for (let i = 0; i < count; i++) {
       const from = 1 + (i % 3);
       const to = 1 + ((from + (i % 2)) % 3);
@@ -133,7 +133,7 @@ describe('a damaged frame', () => {
   it('a damaged frame is dropped, and counts as both damaged and lost', () => {
     const wire = new TestNetwork();
     wire.network.setWeather({ ...NORMAL_NETWORK, corruptPerMillion: 1_000_000 });
-    wire.chatter(50);
+    wire.sendFrames(50);
     expect(wire.arrivals()).toEqual([]);
     expect(wire.network.counts).toEqual({ sent: 50, lost: 50, duplicated: 0, damaged: 50 });
   });
@@ -143,7 +143,7 @@ describe('a late frame', () => {
   it('a latency spike makes a frame arrive after frames that were sent later', () => {
     const wire = new TestNetwork();
     wire.network.setWeather({ ...NORMAL_NETWORK, spikePerMillion: 300_000, spikeUs: 20_000 });
-    wire.chatter(300);
+    wire.sendFrames(300);
     const onLink = wire.arrivals().filter(({ from, member }) => from === 1 && member === 2);
     const numbers = onLink.map(({ frame }) => (frame[1] as number) + 256 * (frame[2] as number));
     expect(numbers).not.toEqual(numbers.toSorted((a, b) => a - b));
@@ -157,16 +157,16 @@ describe('a replay of network faults', () => {
     const recorded = new TestNetwork(baseLatency, seed);
     const overrides: FrameOverride[] = [];
     recorded.network.record = overrides;
-    recorded.chatter(200);
+    recorded.sendFrames(200);
     recorded.network.setWeather(BAD_CONDITIONS);
-    recorded.chatter(1_000, 20_000);
+    recorded.sendFrames(1_000, 20_000);
     recorded.network.setWeather(NORMAL_NETWORK);
-    recorded.chatter(200, 120_000);
+    recorded.sendFrames(200, 120_000);
     const played = new TestNetwork(baseLatency, seed);
     played.network.playBack(overrides);
-    played.chatter(200);
-    played.chatter(1_000, 20_000);
-    played.chatter(200, 120_000);
+    played.sendFrames(200);
+    played.sendFrames(1_000, 20_000);
+    played.sendFrames(200, 120_000);
     expect(overrides.length).toBeGreaterThan(300);
     expect(played.arrivals()).toEqual(recorded.arrivals());
     // A trace records corrupted frames only as lost.
@@ -176,11 +176,11 @@ describe('a replay of network faults', () => {
 
   it('affects only the frames listed in the trace', () => {
     const plain = new TestNetwork({ type: 'uniform', minUs: 100, maxUs: 600 });
-    plain.chatter(60);
+    plain.sendFrames(60);
     const before = plain.arrivals();
     const changed = new TestNetwork({ type: 'uniform', minUs: 100, maxUs: 600 });
     changed.network.playBack([{ from: 1, to: 2, kind: 0, nth: 0, delaysUs: [] }]);
-    changed.chatter(60);
+    changed.sendFrames(60);
     const after = changed.arrivals();
     expect(after).toHaveLength(before.length - 1);
     expect(
@@ -195,7 +195,7 @@ describe('a network loaded from a save', () => {
     // The bandwidth is so low that frames are still queued when the network is saved.
     wire.network.setWeather({ ...BAD_CONDITIONS, bytesPerSecond: 2_000 });
     wire.network.block(2, 3);
-    wire.chatter(500);
+    wire.sendFrames(500);
     wire.network.filter = () => 'hold';
     wire.network.send(50_000, 1, 2, new Uint8Array([2, 7, 7]));
     wire.network.filter = null;
@@ -207,7 +207,7 @@ describe('a network loaded from a save', () => {
     expect(copy.network.isBlocked(3, 2)).toBe(false);
     for (const each of [wire, copy]) {
       expect(each.network.releaseHeld(51_000, 1)).toBe(1);
-      each.chatter(500, 52_000);
+      each.sendFrames(500, 52_000);
     }
     expect(copy.arrivals()).toEqual(wire.arrivals());
     expect(copy.network.counts).toEqual(wire.network.counts);

@@ -64,7 +64,7 @@ interface MemberHarness {
   readonly world: MemberWorld;
   readonly queue: EventQueue;
   readonly complete: () => unknown[];
-  readonly pass: (untilUs: number) => void;
+  readonly advanceTo: (untilUs: number) => void;
 }
 
 function makeMember(): MemberHarness {
@@ -85,7 +85,7 @@ function makeMember(): MemberHarness {
   const advanceTo = (untilUs: number): void => {
     nowUs = untilUs;
   };
-  return { world, queue, complete, pass: advanceTo };
+  return { world, queue, complete, advanceTo };
 }
 
 describe("a member's simulated world", () => {
@@ -113,7 +113,7 @@ describe("a member's simulated world", () => {
   });
 
   it('wakes the member once, at the time of its latest request', () => {
-    const { world, queue, pass: advanceTo } = makeMember();
+    const { world, queue, advanceTo } = makeMember();
     world.clock.wakeAt(500);
     world.clock.wakeAt(200);
     const wakes: number[] = [];

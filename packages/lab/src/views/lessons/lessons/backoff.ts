@@ -127,7 +127,11 @@ export const backoff: PictureLesson<'calls'> = {
         asks: 'Does the lower service come back?',
         options: [
           ['Yes, the calls are spread out', recovers, 'They are spread evenly, but over too short a time.'],
-          ['Only after more breakdowns', partlyRecovers, 'The waits never grow, so each new start meets the same crowd.'],
+          [
+            'Only after more breakdowns',
+            partlyRecovers,
+            'The waits never grow, so each new start meets the same crowd.',
+          ],
           ['No, it breaks down each time', staysDown],
         ],
       },

@@ -92,7 +92,7 @@ export const breaker: PictureLesson<'calls'> = {
         ],
       },
       shows: [run(8.6)],
-      because: say`One call, the probe, tests the service, and the others are still refused. The upper breaker sends six calls into the time-out to learn the same.`,
+      because: say`One call, the probe, tests the service, and the others are still refused. The upper breaker sends six calls into the timeout to learn the same.`,
       claims: {
         'the pause takes three seconds': (seen) => openDurations(seen)[0] === 3,
         'the upper breaker sends six calls': (seen) => countSent(seen, ABOVE) === 6,
@@ -150,7 +150,7 @@ export const breaker: PictureLesson<'calls'> = {
         ],
       },
       shows: [run(16)],
-      because: say`A good probe closes the breaker, and it counts failures from zero again. All in all, far fewer calls have waited for a time-out than without it.`,
+      because: say`A good probe closes the breaker, and it counts failures from zero again. All in all, far fewer calls have waited for a timeout than without it.`,
       claims: {
         'less than a third as many calls have timed out': ({ end }) => {
           const [above = 0, below = 0] = end.worlds.map(

@@ -4,7 +4,7 @@ import { type Call, countAt, type World } from '../pictures/timeline/timeline.ts
 
 const SHARED: Setting = { type: 'shop', title: '8 workers for everything', workers: 8, trouble: 'hangs' };
 const MORE: Setting = { ...SHARED, title: '16 workers for everything', workers: 16 };
-const BULKHEAD: Setting = { ...SHARED, title: '8 workers, at most 3 for reviews', forReviews: 3 };
+const BULKHEAD: Setting = { ...SHARED, title: '8 workers, at most 3 for reviews', reviewLimit: 3 };
 
 const begin = (...worlds: readonly Setting[]): readonly Part[] => [
   { type: 'begin', worlds, atS: 0 },
@@ -149,7 +149,7 @@ export const bulkheads: PictureLesson<'calls'> = {
   learned: [
     'A service that hangs holds on to the workers, connections or memory of its callers. That stops other work, too.',
     'A bulkhead limits how many calls to one service run at once, so that the rest goes on.',
-    'Doing without one part is called graceful degradation. Add a time-out, so that stuck workers come back.',
+    'Doing without one part is called graceful degradation. Add a timeout, so that stuck workers come back.',
   ],
 };
 

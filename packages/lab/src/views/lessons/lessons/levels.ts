@@ -16,7 +16,7 @@ const read = (member: number, level: Level, ...others: readonly Level[]): Part =
   return { type: 'read', member, level, levels: [...others, level] };
 };
 
-const storedValues = ({ moment }: Frame): string => moment.held.map(({ value }) => value).join('');
+const storedValues = ({ moment }: Frame): string => moment.versions.map(({ value }) => value).join('');
 
 /** The value that a read returns, or null if it is rejected. */
 const readValue = ({ moment }: Frame, member: number, level: Level): string | null =>

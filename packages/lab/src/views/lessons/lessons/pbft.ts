@@ -38,7 +38,10 @@ const savedBy = (scene: Scene, id: number): string =>
     .join();
 
 /** Returns the replies that have reached this replica's client, in time order. */
-function repliesTo(memberId: number, { recording, start, end }: Observation): { from: number; word: string; atUs: number }[] {
+function repliesTo(
+  memberId: number,
+  { recording, start, end }: Observation,
+): { from: number; word: string; atUs: number }[] {
   return recording.flights
     .filter(({ kind, to, sentUs }) => kind === 'reply' && to === memberId && sentUs >= start.atUs)
     .flatMap(({ from, word, arrivesUs }) => arrivesUs.map((atUs) => ({ from, word, atUs })))

@@ -65,7 +65,7 @@ export function picturePlayer({ step }: PicturePosition): Player {
     isPlaying: isPlaying.value,
     play: () => (isPlaying.value = true),
     pause: () => (isPlaying.value = false),
-    again: () => {
+    replay: () => {
       frameIndex.value = stepFrames.peek().asked;
       isPlaying.value = true;
     },

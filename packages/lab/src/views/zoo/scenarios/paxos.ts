@@ -13,7 +13,7 @@ import { createPaxosOptions } from '../../../engine/paxos.ts';
 import { type BugScenario, ONLY_LINEARIZABILITY, scenarioName, type WriteIndexes } from '../bug-scenario.ts';
 import type { ZooBug } from '../bugs.ts';
 import { FAULT_MIXES } from './faults.ts';
-import { lostValues, SINGLE_KEY_WORKLOAD, recordWrites, SLOW_DISKS, WRITE_ONLY_WORKLOAD } from './store.ts';
+import { lostValues, recordWrites, SINGLE_KEY_WORKLOAD, SLOW_DISKS, WRITE_ONLY_WORKLOAD } from './store.ts';
 
 type Rules = NonNullable<PaxosSimulationOptions['sabotage']>['rules'];
 
@@ -73,4 +73,4 @@ function lostWrites(report: RunReport, writeIndexes: WriteIndexes): unknown[] {
   return lostValues(report, writeIndexes, (index) => index === lostIndex);
 }
 
-export const bugScenario: BugScenario = { scenarioOf, isVisible, lostWrites };
+export const bugScenario: BugScenario = { createScenario: scenarioOf, isVisible, lostWrites };

@@ -6,7 +6,9 @@ import type { ZooBug } from '../bugs.ts';
 import { FAULT_MIXES } from './faults.ts';
 import { SINGLE_KEY_WORKLOAD } from './store.ts';
 
-const BASE_WORKLOAD = direct(SINGLE_KEY_WORKLOAD.name, SINGLE_KEY_WORKLOAD.model, (choice) => SINGLE_KEY_WORKLOAD.begin(choice));
+const BASE_WORKLOAD = direct(SINGLE_KEY_WORKLOAD.name, SINGLE_KEY_WORKLOAD.model, (choice) =>
+  SINGLE_KEY_WORKLOAD.begin(choice),
+);
 
 /** Ignores the values in write responses, because a forged one proves nothing. Only read results are checked. */
 const WORKLOAD: typeof BASE_WORKLOAD = {
@@ -37,4 +39,4 @@ function scenarioOf(bug: ZooBug): AnyScenario {
     .check(linearizable()) as unknown as AnyScenario;
 }
 
-export const bugScenario: BugScenario = { scenarioOf, isVisible: () => true };
+export const bugScenario: BugScenario = { createScenario: scenarioOf, isVisible: () => true };

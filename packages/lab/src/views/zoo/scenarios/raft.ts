@@ -10,13 +10,13 @@ import {
   scenario,
 } from '@polder/core/simulation';
 import { type AnyScenario, type Instrumentation, LATENCY, type Tap, TIMING } from '../../../engine/engine.ts';
-import { splitAppendsByTerm } from '../../../engine/one-term-each.ts';
 import { createRaftOptions } from '../../../engine/raft.ts';
 import type { AnyRun } from '../../../engine/recorder.ts';
+import { splitAppendsByTerm } from '../../../engine/split-appends.ts';
 import { type BugScenario, ONLY_LINEARIZABILITY, scenarioName, type WriteIndexes } from '../bug-scenario.ts';
 import type { ZooBug } from '../bugs.ts';
 import { FAULT_MIXES } from './faults.ts';
-import { lostValues, SINGLE_KEY_WORKLOAD, recordWrites, SLOW_DISKS } from './store.ts';
+import { lostValues, recordWrites, SINGLE_KEY_WORKLOAD, SLOW_DISKS } from './store.ts';
 
 /**
  * Raft without the dissertation's extensions, which would mask some of the bugs: no pre-vote, no leader stickiness, no
@@ -91,7 +91,7 @@ function lostWrites(report: RunReport, writeIndexes: WriteIndexes): unknown[] {
 }
 
 export const bugScenario: BugScenario = {
-  scenarioOf: (...parts) => createScenario(...parts) as unknown as AnyScenario,
+  createScenario: (...parts) => createScenario(...parts) as unknown as AnyScenario,
   isVisible,
   lostWrites,
 };

@@ -98,7 +98,7 @@ function extractVersions(content: Json): [index: number, value: string][] {
 const QUIET: MessageLabel = { word: '', tone: 'quiet' };
 
 const ADAPTER: ProtocolAdapter = {
-  wordingOf: (_, __, kind, content) => {
+  labelMessage: (_, __, kind, content) => {
     const [[, value] = []] = extractVersions(content);
     const word = value === undefined ? '' : `${KEY}=${value}`;
     switch (kind) {
@@ -112,7 +112,7 @@ const ADAPTER: ProtocolAdapter = {
         return word === '' ? QUIET : { word, tone: 'entry' };
     }
   },
-  stateOf: ({ shown }) => {
+  toMemberState: ({ shown }) => {
     const { index, value, savedIndex } = shown as VersionStatus;
     const log = value === '' ? [] : [{ index, term: 0, text: `${KEY}=${value}` }];
     // An empty `state` keeps the replica from being labelled as a follower.
@@ -163,4 +163,4 @@ function createScenario(bug: ZooBug): AnyScenario {
   );
 }
 
-export const bugScenario: BugScenario = { scenarioOf: createScenario, isVisible: () => true, adapter: ADAPTER };
+export const bugScenario: BugScenario = { createScenario, isVisible: () => true, adapter: ADAPTER };

@@ -2,7 +2,7 @@ import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
 import { GrpcClient } from '@polder/client/grpc/client';
 import { onTestFinished } from 'vitest';
 import { Client } from '../../../testing/client.ts';
-import { type WatchStream, createWatchClient } from '../../../testing/watch-client.ts';
+import { createWatchClient, type WatchStream } from '../../../testing/watch-client.ts';
 
 export const ALL_KEYS = { key: Buffer.from([0]), range_end: Buffer.from([0]) };
 
@@ -23,7 +23,7 @@ export async function openWatch({ clientUrl }: HasClientUrl, request: object): P
   const client = createWatchClient(new URL(clientUrl ?? '').host);
   const stream = client.open();
   onTestFinished(() => {
-    stream.leave();
+    stream.abort();
     client.close();
   });
   stream.create(request);
@@ -42,9 +42,9 @@ export async function readState(client: Client): Promise<{ revision: bigint | un
 export async function readRevisionsThrough(stream: WatchStream, last: number): Promise<number[]> {
   const revisions: number[] = [];
   while ((revisions.at(-1) ?? 0) < last) {
-    const { events, canceled } = await stream.next();
+    const { readEvents, canceled } = await stream.next();
     if (canceled) throw new Error(`the watch was canceled after revision ${revisions.at(-1)}`);
-    revisions.push(...events.map(({ kv }) => Number(kv.mod_revision)));
+    revisions.push(...readEvents.map(({ kv }) => Number(kv.mod_revision)));
   }
   return revisions;
 }

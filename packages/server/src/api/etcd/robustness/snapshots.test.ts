@@ -72,7 +72,8 @@ async function setUp() {
     await expect.poll(() => members.every((member) => isCurrent(member, leader) && member.leader())).toBeTruthy();
     const anonymous = await Promise.all(members.map(connectClient));
     const states = [];
-    for (const client of anonymous) states.push(await readState(user === undefined ? client : await client.as(user)));
+    for (const client of anonymous)
+      states.push(await readState(user === undefined ? client : await client.loginAs(user)));
     expect(states).toEqual([states[0], states[0], states[0]]);
   };
   return { leader, lagging, other, pause, resume, forceSnapshot, expectEqualMembers };
@@ -86,7 +87,7 @@ test('a member that learns of users from a snapshot authorizes writes as the oth
   const { leader, forceSnapshot, expectEqualMembers } = await setUp();
   const anonymous = await connectClient(leader);
   await forceSnapshot(() => enableAuth(anonymous));
-  const ann = await anonymous.as('ann');
+  const ann = await anonymous.loginAs('ann');
   await ann.put('allowed');
   await expect(ann.put('forbidden')).rejects.toThrow('permission denied');
   await expectEqualMembers('root');

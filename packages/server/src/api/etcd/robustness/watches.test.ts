@@ -24,11 +24,11 @@ test('a progress notification never overtakes the events of a watch that is catc
   const member = await start();
   const last = await putLarge(member);
   const stream = await openWatch(member, { ...ALL_KEYS, start_revision: 2 });
-  stream.progress();
+  stream.requestProgress();
   const revisions: number[] = [];
   let response = await stream.next();
-  for (; response.events.length > 0; response = await stream.next()) {
-    revisions.push(...response.events.map(({ kv }) => Number(kv.mod_revision)));
+  for (; response.readEvents.length > 0; response = await stream.next()) {
+    revisions.push(...response.readEvents.map(({ kv }) => Number(kv.mod_revision)));
   }
   expect([revisions, Number(response.header.revision)]).toEqual([sequence(2, last), last]);
 });
@@ -36,15 +36,15 @@ test('a progress notification never overtakes the events of a watch that is catc
 test('a watch of a future revision gets no progress notification from before its start', async () => {
   const member = await start({ watchProgressNotifyInterval: '100ms' });
   const stream = await openWatch(member, { ...ALL_KEYS, start_revision: 10, progress_notify: true });
-  stream.progress();
+  stream.requestProgress();
   // Notifications for a second watch prove that the interval has elapsed for the first one too.
   stream.create({ key: Buffer.from('other'), progress_notify: true });
-  const received = [await stream.hear(), await stream.hear(), await stream.hear()];
+  const received = [await stream.nextLine(), await stream.nextLine(), await stream.nextLine()];
   expect(received).toEqual(['watch 1 at 1: created', 'watch 1 at 1:', 'watch 1 at 1:']);
   stream.cancel(1);
   while (!(await stream.next()).canceled);
   for (let revision = 2; revision <= 9; revision++) await member.put('key', '');
-  expect(await stream.hear()).toBe('watch 0 at 9:');
+  expect(await stream.nextLine()).toBe('watch 0 at 9:');
 });
 
 test('each event of a transaction is delivered once, while checkpoints move the versions to disk', async () => {
@@ -73,8 +73,8 @@ test('a stream that is blocked by flow control loses no event of any watch', asy
   stream.resume();
   const seen: [number[], number[]] = [[], []];
   while (seen.some((revisions) => revisions.at(-1) !== last)) {
-    const { watch_id: id, events } = await stream.next();
-    seen[Number(id)]?.push(...events.map(({ kv }) => Number(kv.mod_revision)));
+    const { watch_id: id, readEvents } = await stream.next();
+    seen[Number(id)]?.push(...readEvents.map(({ kv }) => Number(kv.mod_revision)));
   }
   expect(seen).toEqual([sequence(2, last), sequence(2, last).filter((revision) => revision % 10 === 2)]);
 });
@@ -94,7 +94,7 @@ test('a slow watch gets the deletion at which the store was compacted', async ()
   stream.resume();
   let response = await stream.next();
   while (response.watch_id !== '1' || response.created) response = await stream.next();
-  expect(response.events).toMatchObject([{ type: 'DELETE', kv: { mod_revision: String(deletion) } }]);
+  expect(response.readEvents).toMatchObject([{ type: 'DELETE', kv: { mod_revision: String(deletion) } }]);
 });
 
 test('a watch that starts at the compacted revision gets its deletion, also after a restart', async () => {
@@ -106,7 +106,7 @@ test('a watch that starts at the compacted revision gets its deletion, also afte
   const expectDeletion = async (member: Member): Promise<void> => {
     const stream = await openWatch(member, { key: Buffer.from('key'), start_revision: 3 });
     expect(await stream.events(1)).toEqual(['DELETE key= (0 3 0)']);
-    stream.leave();
+    stream.abort();
   };
   await expectDeletion(first);
   await first.close();

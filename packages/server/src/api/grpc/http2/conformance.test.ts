@@ -7,9 +7,9 @@ import { encodeHeaders } from './hpack.ts';
 import {
   createReader,
   data,
+  EMPTY,
   frame,
   headers,
-  EMPTY,
   PREFACE,
   RawClient,
   REQUEST,
@@ -45,7 +45,8 @@ type Fields = Record<string, string>;
 const request = (fields: Fields, extraFields: Fields = {}, stream = 1): Buffer =>
   headers(stream, END_HEADERS_AND_STREAM, Buffer.concat([encodeHeaders(fields), encodeHeaders(extraFields)]));
 
-const fieldsWithout = (name: string): Fields => Object.fromEntries(Object.entries(FIELDS).filter(([each]) => each !== name));
+const fieldsWithout = (name: string): Fields =>
+  Object.fromEntries(Object.entries(FIELDS).filter(([each]) => each !== name));
 
 /**
  * Protocol violations: the rule, the frames that break it, and the expected error, either for the connection or for
@@ -65,7 +66,12 @@ const VIOLATIONS: readonly (readonly [
   ['5.1: RST_STREAM on an idle stream', [frame(FrameType.resetStream, 0, 1, uint32(8))], 'connection', protocol],
   ['5.1: WINDOW_UPDATE on an idle stream', [windowUpdate(1, 100)], 'connection', protocol],
   ['5.1: DATA after the end of a request', [headers(1, END_HEADERS_AND_STREAM), data(1, TEXT)], 'stream', streamClosed],
-  ['5.1: HEADERS after the end of a request', [headers(1, END_HEADERS_AND_STREAM), headers(1, END_HEADERS_AND_STREAM)], 'stream', streamClosed],
+  [
+    '5.1: HEADERS after the end of a request',
+    [headers(1, END_HEADERS_AND_STREAM), headers(1, END_HEADERS_AND_STREAM)],
+    'stream',
+    streamClosed,
+  ],
   [
     '5.1: DATA after RST_STREAM',
     [headers(1), frame(FrameType.resetStream, 0, 1, uint32(8)), data(1, TEXT)],
@@ -164,7 +170,7 @@ describe.each(Object.entries(SERVERS))(
       serve = handler;
       client.send(PREFACE, settings(), ...frames);
       const isConnection = scope === 'connection';
-      const { type, stream, payload } = await client.first(
+      const { type, stream, payload } = await client.waitForFrame(
         (each) =>
           each.type === FrameType.goAway || (each.type === FrameType.resetStream && each.payload[3] !== ErrorCode.none),
       );

@@ -84,8 +84,12 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
   readonly #pings: ((error: Error | null) => void)[] = [];
   #remainingPreface: Buffer = PREFACE;
   /** A header block that awaits a CONTINUATION frame. */
-  #pendingHeaders: { readonly stream: number; readonly isLast: boolean; readonly parts: Uint8Array[]; bytes: number } | null =
-    null;
+  #pendingHeaders: {
+    readonly stream: number;
+    readonly isLast: boolean;
+    readonly parts: Uint8Array[];
+    bytes: number;
+  } | null = null;
   /** Streams that this side reset before their requests were complete. */
   readonly #resetStreams = new Set<number>();
   #hasSettings = false;
@@ -97,11 +101,11 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
   #receiveWindow = CONNECTION_WINDOW_BYTES;
   #sendWindow = INITIAL_WINDOW_BYTES;
   /** The client's SETTINGS_INITIAL_WINDOW_SIZE. */
-  streamWindow = INITIAL_WINDOW_BYTES;
-  /** Whether `streamWindow` has grown in this tick. */
+  initialStreamWindow = INITIAL_WINDOW_BYTES;
+  /** Whether `initialStreamWindow` has grown in this tick. */
   #hasWindowGrown = false;
-  #out: Uint8Array[] = [];
-  #outBytes = 0;
+  #outgoingFrames: Uint8Array[] = [];
+  #outgoingBytes = 0;
   #hasSentHeaders = false;
   /** Time spent on this connection since it last yielded. */
   #spentMs = 0;
@@ -168,7 +172,7 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
   }
 
   get #unsentBytes(): number {
-    return this.#outBytes + this.socket.writableLength;
+    return this.#outgoingBytes + this.socket.writableLength;
   }
 
   #failConnection({ code, message }: Http2Error): void {
@@ -206,10 +210,10 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
         const block = stripPadding(head, payload);
         const priorityBytes = (flags & Flag.priority) === 0 ? 0 : 5;
         this.#pendingHeaders = { stream, isLast: (flags & Flag.endStream) !== 0, parts: [], bytes: 0 };
-        return this.#onBlock(block.subarray(priorityBytes), flags);
+        return this.#onHeaderFragment(block.subarray(priorityBytes), flags);
       }
       case FrameType.continuation:
-        return this.#onBlock(payload, flags);
+        return this.#onHeaderFragment(payload, flags);
       case FrameType.resetStream:
         return this.#getStream(stream)?.close();
       case FrameType.settings:
@@ -250,7 +254,7 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
     if (!this.#resetStreams.has(stream)) this.reset(stream, ErrorCode.streamClosed);
   }
 
-  #onBlock(part: Uint8Array, flags: number): void {
+  #onHeaderFragment(part: Uint8Array, flags: number): void {
     const headers = this.#pendingHeaders;
     if (headers === null) throw new Http2Error(ErrorCode.protocol, 'unexpected CONTINUATION frame');
     headers.parts.push(part);
@@ -280,7 +284,7 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
   #onTrailers(id: number, trailers: IncomingHttpHeaders | number, isLast: boolean): void {
     const stream = this.#streams.get(id);
     if (stream === undefined) return this.#onLateFrame(id);
-    if (stream.isComplete) return stream.reset(ErrorCode.streamClosed);
+    if (stream.isRequestComplete) return stream.reset(ErrorCode.streamClosed);
     const isAllowed = isLast && typeof trailers !== 'number' && !Object.keys(trailers).some((name) => name[0] === ':');
     if (isAllowed) stream.onEnd();
     else stream.reset(ErrorCode.protocol);
@@ -303,8 +307,8 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
   #onSetting(setting: number, value: number): void {
     if (setting === Setting.windowBytes) {
       if (value > MAX_WINDOW_BYTES) throw new Http2Error(ErrorCode.flowControl, 'a window is too large');
-      this.#hasWindowGrown ||= value > this.streamWindow;
-      this.streamWindow = value;
+      this.#hasWindowGrown ||= value > this.initialStreamWindow;
+      this.initialStreamWindow = value;
     }
     const isValid =
       setting === Setting.push
@@ -337,14 +341,14 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
 
   /** Number of DATA bytes that may be sent now, at most one frame. */
   get sendableBytes(): number {
-    const isFull = this.#outBytes + this.socket.writableLength >= HIGH_WATER_BYTES;
+    const isFull = this.#outgoingBytes + this.socket.writableLength >= HIGH_WATER_BYTES;
     return isFull || this.destroyed ? 0 : Math.min(this.#sendWindow, MAX_FRAME_BYTES);
   }
 
   /**
    * Calls the stream's `continue` when it may send more. If `hasWindow` is true, only the connection is blocking it.
    */
-  wait(stream: ServerStream, hasWindow: boolean): void {
+  waitUntilWritable(stream: ServerStream, hasWindow: boolean): void {
     (hasWindow ? this.#blockedOnConnection : this.#blockedOnStreamWindow).add(stream);
   }
 
@@ -354,7 +358,7 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
     forEachTimeSliced(this.#blockedOnConnection.values(), (stream) => {
       if (this.sendableBytes <= 0) return false;
       this.#blockedOnConnection.delete(stream);
-      stream.continue();
+      stream.resumeSending();
       return true;
     });
   }
@@ -422,15 +426,15 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
   /** Buffers a frame, so that all frames of one tick leave in one write. */
   #push(bytes: Uint8Array): void {
     if (this.destroyed) return;
-    if (this.#out.length === 0) process.nextTick(() => this.#flush());
-    this.#out.push(bytes);
-    this.#outBytes += bytes.length;
+    if (this.#outgoingFrames.length === 0) process.nextTick(() => this.#flush());
+    this.#outgoingFrames.push(bytes);
+    this.#outgoingBytes += bytes.length;
   }
 
   #flush(): void {
-    const [parts, bytes] = [this.#out, this.#outBytes];
-    this.#out = [];
-    this.#outBytes = 0;
+    const [parts, bytes] = [this.#outgoingFrames, this.#outgoingBytes];
+    this.#outgoingFrames = [];
+    this.#outgoingBytes = 0;
     if (parts.length === 0 || this.socket.destroyed) return;
     if (bytes <= MAX_COALESCE_BYTES)
       this.socket.write(parts.length === 1 ? (parts[0] as Uint8Array) : Buffer.concat(parts, bytes));
@@ -453,7 +457,7 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
     if (this.#streams.size === 0) this.#end();
   }
 
-  forget(stream: ServerStream): void {
+  removeStream(stream: ServerStream): void {
     this.#streams.delete(stream.id);
     this.#blockedOnConnection.delete(stream);
     this.#blockedOnStreamWindow.delete(stream);

@@ -113,10 +113,10 @@ export function uint32(value: number): Uint8Array {
 export class FrameSplitter {
   readonly #onFrame: OnFrame;
   readonly #header = Buffer.alloc(FRAME_HEADER_BYTES);
-  #headerFilled = 0;
+  #headerBytesRead = 0;
   /** The payload that spans several chunks, or null if the next byte belongs to a header. */
   #payload: Uint8Array | null = null;
-  #filled = 0;
+  #payloadBytesRead = 0;
 
   constructor(onFrame: OnFrame) {
     this.#onFrame = onFrame;
@@ -127,7 +127,7 @@ export class FrameSplitter {
    * `Http2Error` if the frame is too large, and whatever `onFrame` throws.
    */
   take(chunk: Buffer, at: number): number {
-    if (this.#headerFilled > 0) return this.#takePart(chunk, at);
+    if (this.#headerBytesRead > 0) return this.#takePart(chunk, at);
     const start = at + FRAME_HEADER_BYTES;
     if (chunk.length < start) return this.#takePart(chunk, at);
     const end = start + readLength(chunk, at);
@@ -139,19 +139,19 @@ export class FrameSplitter {
   #takePart(chunk: Buffer, at: number): number {
     let next = at;
     if (this.#payload === null) {
-      next += chunk.copy(this.#header, this.#headerFilled, at);
-      this.#headerFilled += next - at;
-      if (this.#headerFilled < FRAME_HEADER_BYTES) return next;
+      next += chunk.copy(this.#header, this.#headerBytesRead, at);
+      this.#headerBytesRead += next - at;
+      if (this.#headerBytesRead < FRAME_HEADER_BYTES) return next;
       this.#payload = new Uint8Array(readLength(this.#header, 0));
-      this.#filled = 0;
+      this.#payloadBytesRead = 0;
     }
-    const part = chunk.subarray(next, next + this.#payload.length - this.#filled);
-    this.#payload.set(part, this.#filled);
-    this.#filled += part.length;
-    if (this.#filled === this.#payload.length) {
+    const part = chunk.subarray(next, next + this.#payload.length - this.#payloadBytesRead);
+    this.#payload.set(part, this.#payloadBytesRead);
+    this.#payloadBytesRead += part.length;
+    if (this.#payloadBytesRead === this.#payload.length) {
       const payload = this.#payload;
       this.#payload = null;
-      this.#headerFilled = 0;
+      this.#headerBytesRead = 0;
       this.#onFrame(readFrameHead(this.#header, 0), payload);
     }
     return next + part.length;

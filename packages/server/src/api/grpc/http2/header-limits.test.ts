@@ -5,7 +5,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { ServerConnection } from './connection.ts';
 import { ErrorCode, Flag, FRAME_HEADER_BYTES, FrameType, MAX_FRAME_BYTES } from './frames.ts';
 import { encodeHeaders } from './hpack.ts';
-import { frame, headers, EMPTY, PREFACE, RawClient, settings } from './raw-client.test-support.ts';
+import { EMPTY, frame, headers, PREFACE, RawClient, settings } from './raw-client.test-support.ts';
 
 const MAX_BLOCK_BYTES = 1024 * 1024;
 
@@ -27,7 +27,7 @@ async function sendHeaderBlock(field: Uint8Array, blockBytes: number): Promise<{
   const count = Math.ceil(blockBytes / (FRAME_HEADER_BYTES + field.length));
   const continuations = Buffer.alloc(count * continuation.length, continuation);
   client.send(PREFACE, settings(), headers(1, 0), continuations, frame(FrameType.continuation, Flag.endHeaders, 1));
-  const { type, payload } = await client.first((each) => each.type === FrameType.goAway || each.stream === 1);
+  const { type, payload } = await client.waitForFrame((each) => each.type === FrameType.goAway || each.stream === 1);
   if (type === FrameType.headers) return { type };
   return { type, code: Buffer.from(payload).readUInt32BE(type === FrameType.goAway ? 4 : 0) };
 }

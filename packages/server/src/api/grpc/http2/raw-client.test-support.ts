@@ -59,10 +59,10 @@ export class RawClient {
 
   /** Waits for a frame, and removes it and all earlier frames from `frames`. */
   next(type: number, stream: number): Promise<ReceivedFrame> {
-    return this.first((frame) => frame.type === type && frame.stream === stream);
+    return this.waitForFrame((frame) => frame.type === type && frame.stream === stream);
   }
 
-  async first(isWanted: (frame: ReceivedFrame) => boolean): Promise<ReceivedFrame> {
+  async waitForFrame(isWanted: (frame: ReceivedFrame) => boolean): Promise<ReceivedFrame> {
     for (;;) {
       const at = this.frames.findIndex(isWanted);
       if (at !== -1) return this.frames.splice(0, at + 1)[at] as ReceivedFrame;

@@ -63,11 +63,11 @@ export class ServerStream {
   hasResponded = false;
   isClosed = false;
   #reader: StreamReader | null = null;
-  readonly #buffered = new ReceiveBuffer();
+  readonly #receiveBuffer = new ReceiveBuffer();
   #isPaused = false;
   #isDelivering = false;
   /** Whether the whole request has arrived. */
-  isComplete = false;
+  isRequestComplete = false;
   /** Remaining bytes according to `content-length`, or null without that header. */
   #bytesLeft: number | null;
   /** Whether the reader's `onEnd` has been called. */
@@ -77,7 +77,7 @@ export class ServerStream {
   #consumedBytes = 0;
   /** The send window, relative to the client's initial window size. */
   #sendWindow = 0;
-  #unsent: Uint8Array[] = [];
+  #unsentChunks: Uint8Array[] = [];
   /** The trailers, or null until the response has been ended. */
   #trailers: Uint8Array | null = null;
   #needsDrain = false;
@@ -110,12 +110,12 @@ export class ServerStream {
   }
 
   onData(payload: Uint8Array, frameBytes: number, isLast: boolean): void {
-    if (this.isComplete) return this.reset(ErrorCode.streamClosed);
+    if (this.isRequestComplete) return this.reset(ErrorCode.streamClosed);
     this.#receiveWindow -= frameBytes;
     if (this.#receiveWindow < 0) throw new Http2Error(ErrorCode.flowControl, 'a request exceeds its window');
     if (this.#bytesLeft !== null) this.#bytesLeft -= payload.length;
-    if (this.#reader === null || this.#isPaused || this.#buffered.length > 0) {
-      this.#buffered.push(payload);
+    if (this.#reader === null || this.#isPaused || this.#receiveBuffer.length > 0) {
+      this.#receiveBuffer.push(payload);
       // Padding counts as consumed immediately.
       this.#replenishWindow(frameBytes - payload.length);
     } else {
@@ -126,7 +126,7 @@ export class ServerStream {
   }
 
   onEnd(): void {
-    this.isComplete = true;
+    this.isRequestComplete = true;
     // The body may be truncated, for example because a proxy lost its client.
     if (this.#bytesLeft !== null && this.#bytesLeft !== 0) this.reset(ErrorCode.protocol);
     else this.#deliver();
@@ -137,18 +137,24 @@ export class ServerStream {
     // The reader may call `resume` while it handles earlier data.
     if (this.#reader === null || this.#isDelivering) return;
     this.#isDelivering = true;
-    const endMs = this.#buffered.length > 0 ? performance.now() + TIME_SLICE_MS : 0;
-    while (this.#buffered.length > 0 && !this.#isPaused && !this.isClosed) {
+    const endMs = this.#receiveBuffer.length > 0 ? performance.now() + TIME_SLICE_MS : 0;
+    while (this.#receiveBuffer.length > 0 && !this.#isPaused && !this.isClosed) {
       if (performance.now() > endMs) {
         setImmediate(() => this.#deliver());
         break;
       }
-      const part = this.#buffered.shift(MAX_FRAME_BYTES);
+      const part = this.#receiveBuffer.shift(MAX_FRAME_BYTES);
       this.#replenishWindow(part.length);
       this.#reader.onData(part);
     }
     this.#isDelivering = false;
-    if (!this.isComplete || this.#buffered.length > 0 || this.#hasDeliveredEnd || this.#isPaused || this.isClosed)
+    if (
+      !this.isRequestComplete ||
+      this.#receiveBuffer.length > 0 ||
+      this.#hasDeliveredEnd ||
+      this.#isPaused ||
+      this.isClosed
+    )
       return;
     this.#hasDeliveredEnd = true;
     this.#reader.onEnd();
@@ -158,7 +164,7 @@ export class ServerStream {
   #replenishWindow(bytes: number): void {
     this.#receiveWindow += bytes;
     this.#consumedBytes += bytes;
-    if (this.isComplete || this.#consumedBytes < STREAM_WINDOW_BYTES / 2) return;
+    if (this.isRequestComplete || this.#consumedBytes < STREAM_WINDOW_BYTES / 2) return;
     this.connection.sendWindowUpdate(this.id, this.#consumedBytes);
     this.#consumedBytes = 0;
   }
@@ -177,7 +183,7 @@ export class ServerStream {
    */
   write(bytes: Uint8Array): boolean {
     if (this.isClosed) return false;
-    if (bytes.length > 0) this.#unsent.push(bytes);
+    if (bytes.length > 0) this.#unsentChunks.push(bytes);
     this.#needsDrain = !this.#send();
     return !this.#needsDrain;
   }
@@ -202,12 +208,12 @@ export class ServerStream {
   /** Handles a WINDOW_UPDATE for this stream. */
   onWindowUpdate(bytes: number): void {
     this.#sendWindow += bytes;
-    if (this.#sendWindow + this.connection.streamWindow > MAX_WINDOW_BYTES) this.reset(ErrorCode.flowControl);
-    else this.continue();
+    if (this.#sendWindow + this.connection.initialStreamWindow > MAX_WINDOW_BYTES) this.reset(ErrorCode.flowControl);
+    else this.resumeSending();
   }
 
   /** Resumes sending after a window has grown or the socket has drained. */
-  continue(): void {
+  resumeSending(): void {
     if (!this.#send()) return;
     if (this.#trailers !== null) return this.#finish(this.#trailers);
     if (!this.#needsDrain) return;
@@ -218,18 +224,18 @@ export class ServerStream {
   /** Sends as much as flow control and the connection allow. Returns true if nothing is left unsent. */
   #send(): boolean {
     const { connection } = this;
-    while (this.#unsent.length > 0) {
-      const first = this.#unsent[0] as Uint8Array;
-      const window = this.#sendWindow + connection.streamWindow;
+    while (this.#unsentChunks.length > 0) {
+      const first = this.#unsentChunks[0] as Uint8Array;
+      const window = this.#sendWindow + connection.initialStreamWindow;
       const bytes = Math.min(first.length, window, connection.sendableBytes);
       if (bytes <= 0) {
-        connection.wait(this, window > 0);
+        connection.waitUntilWritable(this, window > 0);
         return false;
       }
       this.#sendWindow -= bytes;
       connection.sendData(this.id, first.subarray(0, bytes));
-      if (bytes === first.length) this.#unsent.shift();
-      else this.#unsent[0] = first.subarray(bytes);
+      if (bytes === first.length) this.#unsentChunks.shift();
+      else this.#unsentChunks[0] = first.subarray(bytes);
     }
     return true;
   }
@@ -238,7 +244,7 @@ export class ServerStream {
     if (trailers.length > 0) this.connection.sendHeaders(this.id, trailers, true);
     else this.connection.sendData(this.id, trailers, true);
     // The rest of the request is not needed (RFC 9113 §8.1).
-    if (!this.isComplete) this.connection.reset(this.id, ErrorCode.none);
+    if (!this.isRequestComplete) this.connection.reset(this.id, ErrorCode.none);
     this.close();
   }
 
@@ -246,9 +252,9 @@ export class ServerStream {
   close(): void {
     if (this.isClosed) return;
     this.isClosed = true;
-    this.#buffered.clear();
-    this.#unsent = [];
-    this.connection.forget(this);
+    this.#receiveBuffer.clear();
+    this.#unsentChunks = [];
+    this.connection.removeStream(this);
     this.#reader?.onClose();
   }
 }

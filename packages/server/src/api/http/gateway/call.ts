@@ -41,7 +41,7 @@ export class JsonCall {
   readonly #startedMs = performance.now();
   #timer: NodeJS.Timeout | undefined;
   #timeoutMs: number | null = null;
-  #ended = false;
+  #hasEnded = false;
   #onEnded: () => void = () => undefined;
 
   constructor(
@@ -58,7 +58,7 @@ export class JsonCall {
     this.#maxMessageBytes = maxMessageBytes;
     meter.started++;
     response.once('close', () => {
-      if (this.#ended) return;
+      if (this.#hasEnded) return;
       this.#settle(GrpcCode.cancelled);
       this.#abort.abort();
     });
@@ -85,10 +85,10 @@ export class JsonCall {
       handle(message, signal, this.#timeoutMs, toMetadata(headers)),
     );
     if (!(result instanceof Uint8Array)) return this.#sendPieces(result);
-    if (this.#ended) return;
+    if (this.#hasEnded) return;
     this.#meter.onSent(result.length);
     this.#settle(GrpcCode.ok);
-    send(this.#response, 200, 'application/json', this.#messages.response(result));
+    send(this.#response, 200, 'application/json', this.#messages.formatResponse(result));
   }
 
   /**
@@ -97,19 +97,19 @@ export class JsonCall {
    */
   async #sendPieces(result: LongResponse): Promise<void> {
     this.#onEnded = () => result.close();
-    if (this.#ended) return result.close();
+    if (this.#hasEnded) return result.close();
     const response = this.#response;
     this.#meter.onSent(result.length);
     try {
-      const text = this.#messages.pieces();
+      const text = this.#messages.createPieceWriter();
       for (let piece = await nextWholeMessage(result); piece !== null; piece = await nextWholeMessage(result)) {
-        if (this.#ended) break;
+        if (this.#hasEnded) break;
         this.#writeHeadOnce();
         if (!response.write(text.next(piece))) await waitForDrain(response);
         // Yield to the event loop, because converting a piece takes several milliseconds.
         await nextTurn();
       }
-      if (this.#ended) return void response.destroy();
+      if (this.#hasEnded) return void response.destroy();
       this.#settle(GrpcCode.ok);
       response.end(text.end());
     } catch (error) {
@@ -127,7 +127,7 @@ export class JsonCall {
   async #runDuplex(open: Extract<GrpcMethod, { type: 'duplex' }>['open']): Promise<void> {
     const response = this.#response;
     const end = (): void => {
-      if (this.#ended) return;
+      if (this.#hasEnded) return;
       this.#settle(GrpcCode.ok);
       this.#writeHeadOnce();
       response.end();
@@ -139,19 +139,19 @@ export class JsonCall {
     this.#onEnded = () => handler.onClose?.();
     response.on('drain', () => {
       try {
-        if (!this.#ended) handler.onDrain?.();
+        if (!this.#hasEnded) handler.onDrain?.();
       } catch (error) {
         this.#fail(error);
       }
     });
     for await (const json of readJsonObjects(this.#request, JSON_SIZE_FACTOR * this.#maxMessageBytes)) {
-      if (this.#ended) return;
+      if (this.#hasEnded) return;
       handler.onMessage(this.#encodeRequest(json));
       // Backpressure: stop reading requests while the client does not read its responses.
       if (response.writableNeedDrain) await waitForDrain(response);
       else await nextTurn();
     }
-    if (this.#ended) return;
+    if (this.#hasEnded) return;
     if (handler.onEnd === undefined) end();
     else handler.onEnd();
   }
@@ -168,10 +168,10 @@ export class JsonCall {
 
   /** Returns false to signal backpressure. */
   #send(message: Uint8Array): boolean {
-    if (this.#ended) return false;
+    if (this.#hasEnded) return false;
     this.#meter.onSent(message.length);
     this.#writeHeadOnce();
-    return this.#response.write(`{"result":${this.#messages.response(message)}}\n`);
+    return this.#response.write(`{"result":${this.#messages.formatResponse(message)}}\n`);
   }
 
   #writeHeadOnce(): void {
@@ -180,7 +180,7 @@ export class JsonCall {
 
   /** Ends the call with an error. Does nothing if the call has already ended. */
   #fail(error: unknown): void {
-    if (this.#ended) return;
+    if (this.#hasEnded) return;
     // The client disconnected before its request was complete, so no response can be sent.
     if (error === this.#request.errored) return this.#settle(GrpcCode.cancelled);
     const knownStatus = finalStatus(this.#path, error);
@@ -210,8 +210,8 @@ export class JsonCall {
   }
 
   #settle(code: number): void {
-    if (this.#ended) return;
-    this.#ended = true;
+    if (this.#hasEnded) return;
+    this.#hasEnded = true;
     this.#meter.onEnded(code, (performance.now() - this.#startedMs) / 1_000);
     clearTimeout(this.#timer);
     this.#onEnded();

@@ -5,7 +5,7 @@ import { utf8 } from '@polder/core';
 import { askEtcd, hasEtcd } from '@polder/test-support/etcd-process';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { startMember } from '../../../embed/member/member.ts';
-import { ETCD_GATEWAY_FACTS, collectGatewayFacts } from '../../../testing/gateway-facts.ts';
+import { collectGatewayFacts, ETCD_GATEWAY_FACTS } from '../../../testing/gateway-facts.ts';
 import { MemoryStore } from '../../../testing/memory-store.ts';
 import { etcdMethods } from '../../etcd/service.ts';
 import { type ClientListener, startClientListener } from '../listener.ts';
@@ -38,7 +38,9 @@ describe('the JSON gateway', () => {
 
   test('escapes text as Go does, so that it is harmless inside HTML', () => {
     const response = { ...WatchResponse.decode(new Uint8Array(0)), cancelReason: '</script>\u2028&' };
-    const json = createJsonMessages('/etcdserverpb.Watch/Watch').response(WatchResponse.encode(response).finish());
+    const json = createJsonMessages('/etcdserverpb.Watch/Watch').formatResponse(
+      WatchResponse.encode(response).finish(),
+    );
     expect(json).toBe('{"cancel_reason":"\\u003c/script\\u003e\\u2028\\u0026"}');
   });
 });
@@ -127,7 +129,7 @@ describe('misbehaving and failing clients of the JSON gateway', () => {
     expect(lines[0]).toContain('"created":true');
     const status = { grpc_code: 4, http_code: 504, http_status: 'Gateway Timeout' };
     expect(JSON.parse(lines[1] ?? '')).toEqual({ error: { ...status, message: 'context deadline exceeded' } });
-    store.stuck = true;
+    store.isStuck = true;
     expect((await post('/v3/kv/range', { key: 'Zg==' }, headers)).status).toBe(504);
     expect((await post('/v3/kv/range', { key: 'Zg==' }, { 'grpc-timeout': 'soon' })).status).toBe(400);
   });

@@ -32,7 +32,7 @@ export async function serveGateway(
   await new JsonCall(request, response, {
     path: name,
     messages: createJsonMessages(name),
-    meter: meter.of(name),
+    meter: meter.forMethod(name),
     onBug,
     maxMessageBytes,
   }).run(method);

@@ -21,7 +21,7 @@ export class JsonSplitter {
   #buffered: Uint8Array[] = [];
   #bufferedBytes = 0;
   #depth = 0;
-  #values = 0;
+  #valueCount = 0;
   #inString = false;
   #isEscaped = false;
 
@@ -60,7 +60,7 @@ export class JsonSplitter {
     }
     if (this.#depth === 0 && byte !== OPEN) throw invalidArgumentError('a request must be a JSON object');
     if (byte === QUOTE) this.#inString = true;
-    if (VALUE_DELIMITERS.includes(byte) && ++this.#values > MAX_VALUES) throw tooLargeError(`${MAX_VALUES} values`);
+    if (VALUE_DELIMITERS.includes(byte) && ++this.#valueCount > MAX_VALUES) throw tooLargeError(`${MAX_VALUES} values`);
     if (byte === OPEN) this.#depth++;
     if (byte !== CLOSE) return false;
     this.#depth--;
@@ -78,7 +78,7 @@ export class JsonSplitter {
     const json = decodeStrictUtf8(Buffer.concat(this.#buffered));
     this.#buffered = [];
     this.#bufferedBytes = 0;
-    this.#values = 0;
+    this.#valueCount = 0;
     if (json === null) throw invalidArgumentError('the request is not valid UTF-8');
     return json;
   }

@@ -11,9 +11,9 @@ const registry = createFileRegistry(create(FileDescriptorSetSchema, { file }));
 export interface JsonMessages {
   /** Encodes a JSON request. Throws a GrpcError. */
   request(json: string): Uint8Array;
-  response(message: Uint8Array): string;
+  formatResponse(message: Uint8Array): string;
   /** Returns an incremental converter for a long response whose pieces consist of whole fields. */
-  pieces(): JsonPieces;
+  createPieceWriter(): JsonPieces;
 }
 
 export interface JsonPieces {
@@ -37,8 +37,8 @@ export function createJsonMessages(path: string): JsonMessages {
         throw invalidArgumentError(describeDecodeError(cause));
       }
     },
-    response: (message) => stringify(toJson(output, fromBinary(output, message), { useProtoFieldName: true })),
-    pieces: () =>
+    formatResponse: (message) => stringify(toJson(output, fromBinary(output, message), { useProtoFieldName: true })),
+    createPieceWriter: () =>
       new JsonObjectWriter((message) => toJson(output, fromBinary(output, message), { useProtoFieldName: true })),
   };
 }

@@ -41,7 +41,7 @@ function decodeJson(bytes: Uint8Array): unknown {
 /** Encodes and decodes a whole state in steps. */
 export interface StateCodec<State> {
   /** Whether equal states encode to equal bytes. That cannot be assumed of a user's codec. */
-  readonly isExact: boolean;
+  readonly isDeterministic: boolean;
   encoding(state: State): StateEncoding;
   decoding(): StateDecoding<State>;
 }
@@ -50,13 +50,13 @@ export interface StateCodec<State> {
 export function stateCodec<State>(userCodec: ValueCodec<State> | undefined): StateCodec<State> {
   if (userCodec === undefined || (userCodec.encode === encodeJson && userCodec.decode === decodeJson)) {
     return {
-      isExact: true,
+      isDeterministic: true,
       encoding: (state) => (state === undefined ? singleChunkEncoding(EMPTY_BYTES) : new JsonEncoding(state)),
       decoding: () => new JsonDecoding() as StateDecoding<State>,
     };
   }
   return {
-    isExact: false,
+    isDeterministic: false,
     // Copy the bytes, because the codec may reuse its buffer.
     encoding: (state) => singleChunkEncoding(new Uint8Array(userCodec.encode(state))),
     decoding: () => {

@@ -35,10 +35,10 @@ interface OpenValue {
 export class JsonDecoding implements StateDecoding<unknown> {
   readonly #partBytes: number;
   /** The stack of open values. The outermost is an array that receives the result. */
-  readonly #open: OpenValue[] = [{ value: [], pieces: null, name: '' }];
+  readonly #openValues: OpenValue[] = [{ value: [], pieces: null, name: '' }];
   /** Bytes that are not decoded yet. They begin with an element of the last open value. */
-  #rest: Uint8Array = EMPTY_BYTES;
-  /** How far `#rest` was scanned for the end of that element, and the bracket depth there. */
+  #undecodedBytes: Uint8Array = EMPTY_BYTES;
+  /** How far `#undecodedBytes` was scanned for the end of that element, and the bracket depth there. */
   #scanOffset = 0;
   #depth = 0;
 
@@ -48,29 +48,29 @@ export class JsonDecoding implements StateDecoding<unknown> {
 
   write(bytes: Uint8Array): void {
     for (let from = 0; from < bytes.length; from += this.#partBytes) {
-      this.#rest = concatBytes(this.#rest, bytes.subarray(from, from + this.#partBytes));
+      this.#undecodedBytes = concatBytes(this.#undecodedBytes, bytes.subarray(from, from + this.#partBytes));
       while (this.#innermost.pieces === null ? this.#readElements() : this.#readString(this.#innermost.pieces)) {
         // Keep going, because a value was opened or closed.
       }
     }
     // Copy the bytes, because the caller may reuse its buffer.
-    this.#rest = this.#rest.slice();
+    this.#undecodedBytes = this.#undecodedBytes.slice();
   }
 
   /** Returns undefined if there were no bytes. */
   end(): unknown {
-    if (this.#open.length > 1) throw new SyntaxError('The JSON is incomplete.');
-    this.#add(this.#rest);
+    if (this.#openValues.length > 1) throw new SyntaxError('The JSON is incomplete.');
+    this.#add(this.#undecodedBytes);
     return (this.#innermost.value as unknown[])[0];
   }
 
   get #innermost(): OpenValue {
-    return this.#open.at(-1) as OpenValue;
+    return this.#openValues.at(-1) as OpenValue;
   }
 
   /** Decodes complete elements. Returns whether a value was opened or closed. */
   #readElements(): boolean {
-    const bytes = this.#rest;
+    const bytes = this.#undecodedBytes;
     /** End of the last complete element. */
     let end = 0;
     let at = this.#scanOffset;
@@ -91,12 +91,12 @@ export class JsonDecoding implements StateDecoding<unknown> {
       this.#add(bytes.subarray(0, end));
       this.#skip(end + 1);
     }
-    return this.#rest.length > this.#partBytes && this.#openElement();
+    return this.#undecodedBytes.length > this.#partBytes && this.#openElement();
   }
 
   /** Discards decoded bytes. */
   #skip(count: number): void {
-    this.#rest = this.#rest.subarray(count);
+    this.#undecodedBytes = this.#undecodedBytes.subarray(count);
     this.#scanOffset -= count;
   }
 
@@ -110,15 +110,15 @@ export class JsonDecoding implements StateDecoding<unknown> {
   }
 
   #close(at: number): boolean {
-    this.#add(this.#rest.subarray(0, at));
-    this.#rest = this.#rest.subarray(at + 1);
-    const { value, name } = this.#open.pop() as OpenValue;
+    this.#add(this.#undecodedBytes.subarray(0, at));
+    this.#undecodedBytes = this.#undecodedBytes.subarray(at + 1);
+    const { value, name } = this.#openValues.pop() as OpenValue;
     this.#continueAfter(value, name);
     return true;
   }
 
   #continueAfter(value: unknown, name: string): void {
-    if (this.#open.length === 0) throw new SyntaxError('The JSON has an unmatched closing bracket.');
+    if (this.#openValues.length === 0) throw new SyntaxError('The JSON has an unmatched closing bracket.');
     const parent = this.#innermost.value;
     if (Array.isArray(parent)) parent.push(value);
     else setField(parent, name, value);
@@ -129,28 +129,28 @@ export class JsonDecoding implements StateDecoding<unknown> {
   #openElement(): boolean {
     let [start, name] = [0, ''];
     if (!Array.isArray(this.#innermost.value)) {
-      const end = endOfString(this.#rest, 0) + 1;
+      const end = endOfString(this.#undecodedBytes, 0) + 1;
       if (end === 0) return false;
-      name = JSON.parse(text(this.#rest.subarray(0, end))) as string;
+      name = JSON.parse(text(this.#undecodedBytes.subarray(0, end))) as string;
       // Skip the colon.
       start = end + 1;
     }
-    const first = this.#rest[start];
+    const first = this.#undecodedBytes[start];
     if (first !== OPEN_BRACKET && first !== OPEN_BRACE && first !== QUOTE) return false;
-    this.#open.push({ value: first === OPEN_BRACE ? {} : [], pieces: first === QUOTE ? [] : null, name });
-    this.#rest = this.#rest.subarray(start + 1);
+    this.#openValues.push({ value: first === OPEN_BRACE ? {} : [], pieces: first === QUOTE ? [] : null, name });
+    this.#undecodedBytes = this.#undecodedBytes.subarray(start + 1);
     [this.#scanOffset, this.#depth] = [0, 0];
     return true;
   }
 
   /** Decodes the next piece of a long string. Returns whether it was the last one. */
   #readString(pieces: string[]): boolean {
-    const close = endOfString(this.#rest, -1);
-    const end = close === -1 ? endOfPiece(this.#rest) : close;
-    pieces.push(JSON.parse(`"${text(this.#rest.subarray(0, end))}"`) as string);
-    this.#rest = this.#rest.subarray(close === -1 ? end : end + 1);
+    const close = endOfString(this.#undecodedBytes, -1);
+    const end = close === -1 ? endOfPiece(this.#undecodedBytes) : close;
+    pieces.push(JSON.parse(`"${text(this.#undecodedBytes.subarray(0, end))}"`) as string);
+    this.#undecodedBytes = this.#undecodedBytes.subarray(close === -1 ? end : end + 1);
     if (close === -1) return false;
-    const { name } = this.#open.pop() as OpenValue;
+    const { name } = this.#openValues.pop() as OpenValue;
     this.#continueAfter(pieces.join(''), name);
     return true;
   }

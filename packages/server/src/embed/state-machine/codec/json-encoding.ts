@@ -44,7 +44,7 @@ interface Container {
   readonly names: readonly string[] | null;
   readonly size: number;
   /** Position of the next element. */
-  at: number;
+  nextIndex: number;
   /** Copies of the elements in the current part. */
   copies: unknown[];
   length: number;
@@ -95,25 +95,25 @@ export class JsonEncoding implements StateEncoding {
   #copy(): void {
     let remaining = COPY_PARTS_PER_STEP * this.#partLength;
     for (let last = this.#containers.at(-1); last !== undefined && remaining > 0; last = this.#containers.at(-1)) {
-      remaining -= last.at < last.size ? this.#copyElement(last) : this.#close(last);
+      remaining -= last.nextIndex < last.size ? this.#copyElement(last) : this.#close(last);
     }
   }
 
   /** Returns the approximate length of the element. */
   #copyElement(container: Container): number {
     const { value, names } = container;
-    const name = names === null ? String(container.at) : (names[container.at] as string);
+    const name = names === null ? String(container.nextIndex) : (names[container.nextIndex] as string);
     const element = applyToJson((value as Record<string, unknown>)[name], name);
     this.#budget = this.#partLength;
     const copy = this.#copyValue(element, 0);
     if (copy === TOO_LARGE) {
       this.#endPart(container);
-      container.at++;
+      container.nextIndex++;
       if (names !== null) this.#parts.push({ type: 'name', text: `${JSON.stringify(name)}:` });
       this.#open(element as object | string);
       return this.#partLength;
     }
-    container.at++;
+    container.nextIndex++;
     container.copies.push(copy);
     const length = this.#partLength - this.#budget + (names === null ? 0 : name.length);
     container.length += length;
@@ -143,9 +143,9 @@ export class JsonEncoding implements StateEncoding {
   }
 
   #endPart(container: Container): void {
-    const { names, at, copies } = container;
+    const { names, nextIndex, copies } = container;
     if (copies.length === 0) return;
-    this.#parts.push({ type: 'values', names: names?.slice(at - copies.length, at) ?? null, copies });
+    this.#parts.push({ type: 'values', names: names?.slice(nextIndex - copies.length, nextIndex) ?? null, copies });
     container.copies = [];
     container.length = 0;
   }
@@ -227,7 +227,7 @@ export class JsonEncoding implements StateEncoding {
 }
 
 function createContainer(value: object, names: readonly string[] | null): Container {
-  return { value, names, size: (names ?? (value as unknown[])).length, at: 0, copies: [], length: 0 };
+  return { value, names, size: (names ?? (value as unknown[])).length, nextIndex: 0, copies: [], length: 0 };
 }
 
 function stringifyValues({ names, copies }: Extract<Part, { type: 'values' }>): string {

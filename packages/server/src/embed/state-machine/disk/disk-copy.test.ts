@@ -81,7 +81,7 @@ describe('the receiver of a copy', () => {
     expect((await pieces.next()).value).toEqual(PIECES[0]);
     const waiting = pieces.next();
     await copy.whenDrained();
-    copy.drop();
+    copy.abort();
     await expect(waiting).rejects.toEqual(malformed('no end'));
   });
 });

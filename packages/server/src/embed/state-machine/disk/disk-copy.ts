@@ -161,7 +161,7 @@ export class CopyReceiver implements AsyncIterable<Uint8Array> {
   }
 
   /** Makes the state machine's iteration throw, because the rest will not arrive. */
-  drop(): void {
+  abort(): void {
     this.#isDropped = true;
     this.#notify();
   }

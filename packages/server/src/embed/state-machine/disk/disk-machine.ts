@@ -77,9 +77,9 @@ interface Staging<Command, Result, View> {
 
 export class DiskMachine<Command, Result, View> implements DiskBackedStateMachine<Applied, Query<View>, QueryResult> {
   readonly #options: DiskMachineOptions<Command, Result, View>;
-  #opened: OpenState<Command, Result, View> | null = null;
+  #openState: OpenState<Command, Result, View> | null = null;
   #staging: Staging<Command, Result, View> | null = null;
-  #staged: OpenState<Command, Result, View> | null = null;
+  #stagedState: OpenState<Command, Result, View> | null = null;
   /** Resolves when the restore of a discarded snapshot has stopped writing to its directory. */
   #discardFinished: Promise<unknown> = Promise.resolve();
   /** Runs when the driver settles the current operation as successful, to make its state change visible. */
@@ -91,9 +91,9 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
   /** The asynchronous operation in progress, or else the last one. */
   #operation: Promise<unknown> = Promise.resolve();
   /** A machine that is being loaded: open, but neither in use nor staged yet. */
-  #loading: DiskStateMachine<Command, Result, View> | null = null;
+  #loadingMachine: DiskStateMachine<Command, Result, View> | null = null;
   /** Name of the state's directory, even if it could not be opened. */
-  #store = '';
+  #storeName = '';
   /** Tracks the state-machine version, which is needed even while no state is open. */
   #rules: RulesVersion;
   readonly setAside?: (token: number) => void;
@@ -116,31 +116,31 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
   }
 
   get damage(): PolderError | null {
-    return this.#asSelfChecking(this.#opened?.machine)?.damage ?? null;
+    return this.#asSelfChecking(this.#openState?.machine)?.damage ?? null;
   }
 
   get mayApply(): boolean {
-    return this.#asSelfChecking(this.#opened?.machine)?.mayApply ?? true;
+    return this.#asSelfChecking(this.#openState?.machine)?.mayApply ?? true;
   }
 
   // ── the state and its directory ───────────────────────────────────────────────────────────────────────────
 
   get #state(): OpenState<Command, Result, View> {
-    assert(this.#opened !== null, 'the state is open');
-    return this.#opened;
+    assert(this.#openState !== null, 'the state is open');
+    return this.#openState;
   }
 
   get store(): string {
-    return this.#store;
+    return this.#storeName;
   }
 
   open(token: number, store: string): void {
-    this.#store = store;
+    this.#storeName = store;
     this.#runOperation(token, async () => {
       await mkdir(this.#storePath(store), { recursive: true });
       const state = await this.#load(store, this.#options.create());
       return () => {
-        this.#use(state);
+        this.#activateState(state);
         this.#removeOtherStores(store);
       };
     });
@@ -159,10 +159,10 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
       skips,
     });
     try {
-      if (this.#options.isSelfChecking === true) this.#loading = machine;
+      if (this.#options.isSelfChecking === true) this.#loadingMachine = machine;
       await this.#asSelfChecking(machine)?.load(this.#storePath(name));
       const record = machine.open(this.#storePath(name));
-      this.#loading = machine;
+      this.#loadingMachine = machine;
       if (record === null) return { name, machine, execution, committed: { index: 0, term: 0 } };
       const reader = new ByteReader(record);
       const term = reader.varint();
@@ -174,10 +174,10 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
     }
   }
 
-  #use(state: OpenState<Command, Result, View>): void {
-    this.#opened = state;
-    this.#loading = null;
-    this.#store = state.name;
+  #activateState(state: OpenState<Command, Result, View>): void {
+    this.#openState = state;
+    this.#loadingMachine = null;
+    this.#storeName = state.name;
     this.#rules = state.execution.rules;
     this.durable = state.committed;
     this.#lastTerm = state.committed.term;
@@ -186,15 +186,15 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
 
   /** Quarantines the corrupt files for diagnosis, replacing any earlier ones. */
   #setAside(token: number): void {
-    for (const machine of [this.#opened?.machine, this.#loading]) machine?.close();
-    this.#opened = null;
-    this.#loading = null;
+    for (const machine of [this.#openState?.machine, this.#loadingMachine]) machine?.close();
+    this.#openState = null;
+    this.#loadingMachine = null;
     this.durable = { index: 0, term: 0 };
     this.overlayBytes = 0;
     this.#runOperation(token, async () => {
       await rm(this.#storePath(DAMAGED_STORE), { recursive: true, force: true });
-      if (existsSync(this.#storePath(this.#store)))
-        await rename(this.#storePath(this.#store), this.#storePath(DAMAGED_STORE));
+      if (existsSync(this.#storePath(this.#storeName)))
+        await rename(this.#storePath(this.#storeName), this.#storePath(DAMAGED_STORE));
       await syncDirectory(this.#options.directory);
       return () => undefined;
     });
@@ -275,7 +275,7 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
       const [machine, copy] = [this.#options.create(), new CopyReceiver()];
       const restored = machine.restore(path, copy);
       // A failure is reported later, by the operation that awaits `restored`.
-      restored.catch(() => copy.drop());
+      restored.catch(() => copy.abort());
       return () => {
         this.#staging = { name: store, machine, copy, restored };
       };
@@ -312,8 +312,8 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
       const state = await this.#load(name, machine);
       assert(name.startsWith(`store-${state.committed.index}-`), 'a copy holds the state that its name says');
       return () => {
-        this.#staged = state;
-        this.#loading = null;
+        this.#stagedState = state;
+        this.#loadingMachine = null;
         this.#staging = null;
       };
     });
@@ -326,22 +326,22 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
 
   #dropCopy(): void {
     if (this.#staging !== null) {
-      this.#staging.copy.drop();
+      this.#staging.copy.abort();
       this.#discardFinished = this.#staging.restored.catch(() => undefined);
     }
-    this.#staged?.machine.close();
+    this.#stagedState?.machine.close();
     this.#staging = null;
-    this.#staged = null;
+    this.#stagedState = null;
   }
 
   adopt(): void {
-    const staged = this.#staged;
+    const staged = this.#stagedState;
     assert(staged !== null && staged.committed.index > this.appliedIndex(), 'a copy never takes the state back');
-    this.#opened?.machine.close();
+    this.#openState?.machine.close();
     const successor = this.#asSelfChecking(staged.machine);
-    if (successor !== undefined) this.#asSelfChecking(this.#opened?.machine)?.onReplaced(successor);
-    this.#use(staged);
-    this.#staged = null;
+    if (successor !== undefined) this.#asSelfChecking(this.#openState?.machine)?.onReplaced(successor);
+    this.#activateState(staged);
+    this.#stagedState = null;
     this.#removeOtherStores(staged.name);
   }
 
@@ -352,7 +352,7 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
   }
 
   appliedIndex(): number {
-    return this.#opened?.execution.appliedIndex ?? 0;
+    return this.#openState?.execution.appliedIndex ?? 0;
   }
 
   apply(entry: Entry): Applied | null {
@@ -375,11 +375,11 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
   }
 
   contains(member: number, boot: number, sequence: number): boolean {
-    return this.#opened?.execution.contains(member, boot, sequence) ?? false;
+    return this.#openState?.execution.contains(member, boot, sequence) ?? false;
   }
 
   configuration(): Uint8Array {
-    return this.#opened?.execution.configuration ?? new Uint8Array(0);
+    return this.#openState?.execution.configuration ?? new Uint8Array(0);
   }
 
   openSnapshot(): SnapshotSource {
@@ -390,6 +390,6 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
   async close(): Promise<void> {
     this.#dropCopy();
     await Promise.all([this.#discardFinished, this.#operation]);
-    for (const machine of [this.#opened?.machine, this.#loading]) machine?.close();
+    for (const machine of [this.#openState?.machine, this.#loadingMachine]) machine?.close();
   }
 }

@@ -70,13 +70,13 @@ export class Choices extends SeededRandom {
     );
   }
 
-  has(feature: Feature): boolean {
+  isEnabled(feature: Feature): boolean {
     return this.#enabled.has(feature);
   }
 
   /** Decides whether to use a feature here, and if so appends it to `used`. */
-  use(feature: Feature, probability: number, used: Feature[]): boolean {
-    const isUsed = this.chance(probability) && this.has(feature);
+  maybeUse(feature: Feature, probability: number, used: Feature[]): boolean {
+    const isUsed = this.chance(probability) && this.isEnabled(feature);
     if (isUsed) used.push(feature);
     return isUsed;
   }

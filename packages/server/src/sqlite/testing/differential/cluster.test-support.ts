@@ -104,16 +104,16 @@ export class Cluster {
 
   /** A new cluster tolerates no failure until every member has participated. */
   async #writeThroughEachMember(): Promise<void> {
-    await Promise.all(this.available.map((member) => member.closeRound(-1)));
+    await Promise.all(this.availableMembers.map((member) => member.closeRound(-1)));
   }
 
   /** The members that are running and can reach a majority. */
-  get available(): Member[] {
+  get availableMembers(): Member[] {
     return MEMBERS.flatMap(({ name }) => (name === this.#faultyMember ? [] : (this.#running.get(name) ?? [])));
   }
 
   member(index: number, except: Member | null = null): Member {
-    const members = this.available.filter((member) => member !== except);
+    const members = this.availableMembers.filter((member) => member !== except);
     return members[index % members.length] as Member;
   }
 
@@ -127,7 +127,7 @@ export class Cluster {
   /** Injects the fault. A stop or partition lasts until `heal`. */
   async inject({ type }: Fault, { db }: Member): Promise<void> {
     if (type === 'snapshot') {
-      await Promise.all(this.available.map((member) => member.db.snapshot(CALL_LIMITS)));
+      await Promise.all(this.availableMembers.map((member) => member.db.snapshot(CALL_LIMITS)));
     } else if (type === 'leaderTransfer') {
       const leader = await this.#waitForLeader();
       // An election may intervene, which also changes the leader.
@@ -164,7 +164,7 @@ export class Cluster {
   }
 
   #waitForLeader(): Promise<Member> {
-    return waitFor('a leader', () => this.available.find(({ db }) => db.status().role === 'leader') ?? null);
+    return waitFor('a leader', () => this.availableMembers.find(({ db }) => db.status().role === 'leader') ?? null);
   }
 
   /** Replaces all members by new ones, which start from a backup that `source` writes. */
@@ -184,7 +184,7 @@ export class Cluster {
    * Closes the members, which checkpoints their WALs, and returns their database files. All members must be up to date.
    */
   async closeAndReadFiles(): Promise<Buffer[]> {
-    const paths = this.available.map(({ db }) => db.file);
+    const paths = this.availableMembers.map(({ db }) => db.file);
     await this.#closeMembers();
     return Promise.all(paths.map((path) => readFile(path)));
   }

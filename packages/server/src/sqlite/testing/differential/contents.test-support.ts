@@ -50,7 +50,8 @@ export function readCleanup(sql: Sql): string[] {
       .prepare(text)
       .all()
       .map(({ name }) => String(name));
-  const namesOfType = (type: string) => names(`select name from sqlite_schema where type = '${type}' and ${IS_GENERATED}`);
+  const namesOfType = (type: string) =>
+    names(`select name from sqlite_schema where type = '${type}' and ${IS_GENERATED}`);
   const tables = names(
     `select name from (${TABLES}) where type <> 'shadow' and name <> 'sqlite_sequence' order by name desc`,
   );

@@ -61,7 +61,11 @@ export class PlainSqlite {
         return: [],
         leak: [],
       };
-      throw expectedFailure((result as { error: Failure }).error, { code: 'TransactionEnded' }, ...errorsByEnding[script.ending]);
+      throw expectedFailure(
+        (result as { error: Failure }).error,
+        { code: 'TransactionEnded' },
+        ...errorsByEnding[script.ending],
+      );
     });
     if (script.ending === 'await') throw expectedFailure({ code: 'NotSynchronous' });
     return [...results, ...runScript(this.sql, { ...script, statements: [] })];

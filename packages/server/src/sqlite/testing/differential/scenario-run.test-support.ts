@@ -187,7 +187,7 @@ export class ScenarioRun {
 
   async #compareContents(): Promise<void> {
     await this.#cluster.heal();
-    const members = this.#cluster.available;
+    const members = this.#cluster.availableMembers;
     const replicas = await Promise.all(members.map(({ db }) => db.read(readContents, CALL_LIMITS)));
     const expected = readContents(this.#oracle.sql);
     for (const [index, { logical, physical, integrity }] of replicas.entries()) {

@@ -77,39 +77,45 @@ class ScenarioGenerator {
 
   generate(): Scenario {
     const choices = this.#choices;
-    const audit = `create table audit (${choices.has('keyless') ? '' : 'id integer primary key, '}event, subject)`;
+    const audit = `create table audit (${choices.isEnabled('keyless') ? '' : 'id integer primary key, '}event, subject)`;
     const fills = this.#tables.map((table) => this.#createCall([table.fill(), table.insert()], 'transaction'));
     const steps = choices.list(10, 16, () => this.#generateStep());
     const insert = (step: Step): void => void steps.splice(choices.below(steps.length), 0, step);
-    if (choices.has('migration')) for (const step of choices.list(1, 2, () => this.#generateMigration())) insert(step);
-    for (const type of ['vacuum', 'restore'] as const) if (choices.has(type)) insert({ type, member: choices.below(3) });
+    if (choices.isEnabled('migration'))
+      for (const step of choices.list(1, 2, () => this.#generateMigration())) insert(step);
+    for (const type of ['vacuum', 'restore'] as const)
+      if (choices.isEnabled(type)) insert({ type, member: choices.below(3) });
     if (choices.chance(0.3)) insert({ type: 'compare' });
     return {
       definitions: [audit, ...this.#objects.flatMap(({ definitions }) => definitions)],
-      definedBy: choices.has('transactionalDdl') ? 'transaction' : 'migration',
+      definedBy: choices.isEnabled('transactionalDdl') ? 'transaction' : 'migration',
       steps: [...fills.map((call): Step => ({ type: 'call', call })), ...steps, { type: 'compare' }],
     };
   }
 
   #generateStep(): Step {
     const choices = this.#choices;
-    if (choices.use('concurrency', 0.35, [])) {
+    if (choices.maybeUse('concurrency', 0.35, [])) {
       const calls = choices.list(2, 7, () => this.#generateTransaction());
       return { type: 'concurrent', calls, read: this.#generateRead(), fault: this.#generateFault(4) };
     }
-    if (choices.use('query', 0.15, [])) return { type: 'call', call: this.#createCall([this.#generateRead()], 'query') };
-    if (!choices.use('execute', 0.3, [])) return { type: 'call', call: this.#generateTransaction() };
-    return { type: 'call', call: this.#createCall([choices.chance(0.3) ? this.#generateRead() : this.#generateWrite()], 'execute') };
+    if (choices.maybeUse('query', 0.15, []))
+      return { type: 'call', call: this.#createCall([this.#generateRead()], 'query') };
+    if (!choices.maybeUse('execute', 0.3, [])) return { type: 'call', call: this.#generateTransaction() };
+    return {
+      type: 'call',
+      call: this.#createCall([choices.chance(0.3) ? this.#generateRead() : this.#generateWrite()], 'execute'),
+    };
   }
 
   #generateFault(maxDelayMs: number): Fault | null {
     const choices = this.#choices;
     const fault = { type: choices.pick(FAULTS), target: choices.below(3), delayMs: choices.below(maxDelayMs) };
-    return choices.has(fault.type) ? fault : null;
+    return choices.isEnabled(fault.type) ? fault : null;
   }
 
   #generateTransaction(): Call {
-    const api = this.#choices.use('batch', 0.2, []) ? 'batch' : 'transaction';
+    const api = this.#choices.maybeUse('batch', 0.2, []) ? 'batch' : 'transaction';
     return this.#createCall(this.#choices.list(1, 4, () => this.#generateFragment()).flat(), api);
   }
 
@@ -117,7 +123,7 @@ class ScenarioGenerator {
     const choices = this.#choices;
     const features: Feature[] = api === 'transaction' ? [] : [api];
     const use = (feature: Feature, probability: number): boolean =>
-      api === 'transaction' && choices.use(feature, probability, features);
+      api === 'transaction' && choices.maybeUse(feature, probability, features);
     const catches = use('caughtError', 0.5);
     const statements = generated.map((each) => ({ ...each, method: this.#pickMethod(each), isCaught: catches }));
     let ending: Script['ending'] = 'return';
@@ -129,7 +135,8 @@ class ScenarioGenerator {
   }
 
   #pickMethod({ kind, features, values = [] }: GeneratedStatement): ScriptStatement['method'] {
-    if (values.length === 0 && this.#choices.use('transactionalDdl', kind === 'other' ? 0.5 : 0.1, [])) return 'exec';
+    if (values.length === 0 && this.#choices.maybeUse('transactionalDdl', kind === 'other' ? 0.5 : 0.1, []))
+      return 'exec';
     return kind === 'read' || features.includes('returning')
       ? this.#choices.pick(['all', 'all', 'get', 'iterate'])
       : 'run';
@@ -141,21 +148,32 @@ class ScenarioGenerator {
     const features: Feature[] = [];
     const toStatement = (text: string): GeneratedStatement => ({ text, kind: 'other', features });
     const table = choices.pick(this.#tables);
-    if (choices.use('savepoint', 0.12, features)) {
+    if (choices.maybeUse('savepoint', 0.12, features)) {
       const name = choices.pick(SAVEPOINTS);
       const [release, rollback] = [`release ${name}`, `rollback to ${name}`];
-      const end = choices.pick([[release], [rollback, release], [rollback], [], [`release ${choices.pick(SAVEPOINTS)}`]]);
-      return [toStatement(`savepoint ${name}`), ...this.#generateFragment(), this.#generateWrite(), ...end.map(toStatement)];
+      const end = choices.pick([
+        [release],
+        [rollback, release],
+        [rollback],
+        [],
+        [`release ${choices.pick(SAVEPOINTS)}`],
+      ]);
+      return [
+        toStatement(`savepoint ${name}`),
+        ...this.#generateFragment(),
+        this.#generateWrite(),
+        ...end.map(toStatement),
+      ];
     }
-    if (choices.use('transactionalDdl', 0.05, features)) return [...table.alter().map(toStatement), table.read()];
-    if (choices.use('temporaryTable', 0.05, features)) {
+    if (choices.maybeUse('transactionalDdl', 0.05, features)) return [...table.alter().map(toStatement), table.read()];
+    if (choices.maybeUse('temporaryTable', 0.05, features)) {
       return [
         `create temp table if not exists picked as select id from ${table.name} order by id limit 2`,
         `update ${table.name} set c = 'picked' where id in picked`,
         ...choices.pick([[], ['drop table picked']]),
       ].map(toStatement);
     }
-    if (choices.use('pragma', 0.1, features)) {
+    if (choices.maybeUse('pragma', 0.1, features)) {
       const pragma = choices.pick([
         'defer_foreign_keys = on',
         'recursive_triggers = on',
@@ -193,7 +211,7 @@ class ScenarioGenerator {
     };
     return {
       type: 'migration',
-      form: choices.has('namedMigration') ? choices.pick(['sql', 'function']) : 'text',
+      form: choices.isEnabled('namedMigration') ? choices.pick(['sql', 'function']) : 'text',
       statements: choices.list(1, 3, generatePart).flat(),
       members: choices.list(1, choices.pick([1, 1, 3]), () => choices.below(3)),
       fault: this.#generateFault(40),

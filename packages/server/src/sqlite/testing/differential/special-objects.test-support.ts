@@ -14,7 +14,8 @@ interface Template {
 
 const TEMPLATES = {
   fts3: (choices) => fullText(choices, 'search3', choices.pick(['fts3(body)', 'fts4(body)', 'fts4(body, prefix="2")'])),
-  fts5: (choices) => fullText(choices, 'search5', `fts5(body${choices.pick(['', ', tokenize=porter', ", prefix='2'"])})`),
+  fts5: (choices) =>
+    fullText(choices, 'search5', `fts5(body${choices.pick(['', ', tokenize=porter', ", prefix='2'"])})`),
   externalContent,
   rtree,
   view,
@@ -23,7 +24,9 @@ const TEMPLATES = {
 } satisfies Partial<Record<Feature, (choices: Choices, table: Table) => Template>>;
 
 export function generateSpecialObjects(choices: Choices, tables: readonly Table[]): SchemaObject[] {
-  const enabled = (Object.keys(TEMPLATES) as (keyof typeof TEMPLATES)[]).filter((feature) => choices.has(feature));
+  const enabled = (Object.keys(TEMPLATES) as (keyof typeof TEMPLATES)[]).filter((feature) =>
+    choices.isEnabled(feature),
+  );
   return enabled.map((feature) => {
     const { definitions, writes, reads } = TEMPLATES[feature](choices, choices.pick(tables));
     return {

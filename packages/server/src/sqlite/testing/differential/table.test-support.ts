@@ -39,10 +39,13 @@ export class Table implements SchemaObject {
     this.name = `t${earlierTables.length}`;
     this.#choices = choices;
     const key = choices.pick(KEYS);
-    this.#key = choices.use(key, 0.9, usedFeatures) ? key : 'integer';
-    this.#hasRowid = ['autoincrement', 'keyless'].includes(this.#key) || !choices.use('withoutRowid', 0.45, usedFeatures);
-    const parents = [...earlierTables, ...earlierTables, this].filter((each) => !['keyless', 'compositeKey'].includes(each.#key));
-    this.#parent = parents.length > 0 && choices.use('cascade', 0.8, usedFeatures) ? choices.pick(parents) : null;
+    this.#key = choices.maybeUse(key, 0.9, usedFeatures) ? key : 'integer';
+    this.#hasRowid =
+      ['autoincrement', 'keyless'].includes(this.#key) || !choices.maybeUse('withoutRowid', 0.45, usedFeatures);
+    const parents = [...earlierTables, ...earlierTables, this].filter(
+      (each) => !['keyless', 'compositeKey'].includes(each.#key),
+    );
+    this.#parent = parents.length > 0 && choices.maybeUse('cascade', 0.8, usedFeatures) ? choices.pick(parents) : null;
     this.#body = this.#generateBody();
     this.definitions = [
       `create table ${this.name} ${this.#body}`,
@@ -53,11 +56,12 @@ export class Table implements SchemaObject {
 
   #generateBody(): string {
     const [choices, usedFeatures] = [this.#choices, this.#features];
-    const isStrict = choices.use('strict', 0.4, usedFeatures);
+    const isStrict = choices.maybeUse('strict', 0.4, usedFeatures);
     const any = isStrict ? 'any' : '';
-    const collate = () => (choices.use('collation', 0.7, usedFeatures) ? ` collate ${choices.pick(['nocase', 'rtrim'])}` : '');
+    const collate = () =>
+      choices.maybeUse('collation', 0.7, usedFeatures) ? ` collate ${choices.pick(['nocase', 'rtrim'])}` : '';
     const onConflict = () =>
-      choices.use('conflictClause', 0.3, usedFeatures) ? ` on conflict ${choices.pick(RESOLUTIONS)}` : '';
+      choices.maybeUse('conflictClause', 0.3, usedFeatures) ? ` on conflict ${choices.pick(RESOLUTIONS)}` : '';
     const keys: Record<Key, () => string> = {
       integer: () => `integer primary key${onConflict()}`,
       autoincrement: () => 'integer primary key autoincrement',
@@ -73,7 +77,7 @@ export class Table implements SchemaObject {
       `c ${isStrict ? 'any' : choices.pick(['', 'blob', 'real', 'numeric', 'text'])}`,
       `parent ${any}${this.#generateReference()}`,
     ];
-    if (choices.use('generatedColumn', 0.6, usedFeatures)) {
+    if (choices.maybeUse('generatedColumn', 0.6, usedFeatures)) {
       columns.push(`g text as (${choices.pick(['a * 2', 'upper(b) || a'])}) ${choices.pick(['stored', 'virtual'])}`);
     }
     if (this.#key === 'compositeKey') columns.push(`primary key (id, a desc)${onConflict()}`);
@@ -84,13 +88,13 @@ export class Table implements SchemaObject {
   #generateReference(): string {
     if (this.#parent === null) return '';
     const choices = this.#choices;
-    const deferred = choices.use('deferredKey', 0.6, this.#features) ? ' deferrable initially deferred' : '';
+    const deferred = choices.maybeUse('deferredKey', 0.6, this.#features) ? ' deferrable initially deferred' : '';
     return ` references ${this.#parent.name} (id) on delete ${choices.pick(ACTIONS)} on update ${choices.pick(ACTIONS)}${deferred}`;
   }
 
   #createIndex(usedFeatures: Feature[]): string {
     const choices = this.#choices;
-    const terms = choices.use('expressionIndex', 0.7, usedFeatures)
+    const terms = choices.maybeUse('expressionIndex', 0.7, usedFeatures)
       ? choices.pick(['(lower(b), a)', '(a % 10, length(c), id)', '(b collate nocase desc) where a > 50'])
       : choices.pick(['(a, b)', '(parent, id)', '(c, b)']);
     return `create ${choices.pick(['', '', 'unique '])}index if not exists ${this.#dependentName('index')} on ${this.name} ${terms}`;
@@ -101,12 +105,12 @@ export class Table implements SchemaObject {
     const event = choices.pick(['insert', 'update', 'update of b', 'delete']);
     const row = event === 'delete' ? 'old' : 'new';
     const head = `create trigger if not exists ${this.#dependentName('trigger')}`;
-    if (choices.use('raise', 0.4, usedFeatures)) {
+    if (choices.maybeUse('raise', 0.4, usedFeatures)) {
       const raise = choices.pick(['ignore', "abort, 'aborted'", "fail, 'failed'", "rollback, 'rolled back'"]);
       const when = `${choices.pick(['before', 'after'])} ${event} on ${this.name} when ${row}.a % 13 = ${choices.below(13)}`;
       return [`${head} ${when} begin select raise(${raise}); end`];
     }
-    if (!choices.use('trigger', 0.9, usedFeatures)) return [];
+    if (!choices.maybeUse('trigger', 0.9, usedFeatures)) return [];
     const body = choices.pick([
       `insert into audit (event, subject) values ('${event} ${this.name}', ${row}.id)`,
       `update ${this.name} set a = a + 1 where id = ${row}.id and a % 4 <> 0`,
@@ -142,7 +146,7 @@ export class Table implements SchemaObject {
       return `(${columnValues.map(choices.chance(0.5) ? bind : toLiteral).join(', ')}, ${this.#parentValue()})`;
     };
     const head = `insert${this.#resolution(features)} into ${this.name} (id, a, b, c, parent)`;
-    const isUpsert = choices.use('upsert', 0.3, features);
+    const isUpsert = choices.maybeUse('upsert', 0.3, features);
     const action = choices.pick(['nothing', 'update set c = excluded.c', 'update set a = a + 1 where a < excluded.a']);
     const tail = `${isUpsert ? ` on conflict do ${action}` : ''}${this.#returning(features)}`;
     const text = `${head} values ${choices.list(1, 3, row).join(', ')}${tail}`;
@@ -205,11 +209,13 @@ export class Table implements SchemaObject {
   }
 
   #resolution(usedFeatures: Feature[]): string {
-    return this.#choices.use('conflictClause', 0.4, usedFeatures) ? ` or ${this.#choices.pick(RESOLUTIONS)}` : '';
+    return this.#choices.maybeUse('conflictClause', 0.4, usedFeatures) ? ` or ${this.#choices.pick(RESOLUTIONS)}` : '';
   }
 
   #returning(usedFeatures: Feature[]): string {
-    return this.#choices.use('returning', 0.3, usedFeatures) ? ` returning ${this.#choices.pick(['*', 'id', 'a, b'])}` : '';
+    return this.#choices.maybeUse('returning', 0.3, usedFeatures)
+      ? ` returning ${this.#choices.pick(['*', 'id', 'a, b'])}`
+      : '';
   }
 
   #assignment(usedFeatures: Feature[]): string {
@@ -242,7 +248,7 @@ export class Table implements SchemaObject {
     const small = choices.between(1, 60);
     if (this.#key === 'textKey') return choices.chance(0.03) ? null : choices.label();
     if (this.#key === 'untypedKey') return choices.pick([BigInt(small), small, String(small)]);
-    if (choices.use('largeId', 0.1, usedFeatures)) {
+    if (choices.maybeUse('largeId', 0.1, usedFeatures)) {
       // After the largest rowid, AUTOINCREMENT fails with SQLITE_FULL. Other tables would pick rowids at random.
       if (this.#key === 'autoincrement' && choices.chance(0.15)) return MAX_ROWID;
       return choices.pick([2n ** 53n, 2n ** 62n, -(2n ** 62n)]) + BigInt(small);
@@ -256,7 +262,7 @@ export class Table implements SchemaObject {
 
   #anyValue(usedFeatures: Feature[]): SQLInputValue {
     const choices = this.#choices;
-    if (choices.use('overflowPage', 0.1, usedFeatures)) return choices.label().repeat(choices.between(150, 1_500));
+    if (choices.maybeUse('overflowPage', 0.1, usedFeatures)) return choices.label().repeat(choices.between(150, 1_500));
     const bytes = Uint8Array.from(choices.list(0, 9, () => choices.below(256)));
     return choices.pick([
       null,

@@ -266,6 +266,6 @@ export const lastVoterLeaves: PaxosSchedule = (sabotage, seed, recording) => {
 /** Schedules that expose bugs in read leases. */
 export const leases = leaseSchedules<PaxosMessage, PaxosSabotage>({
   newCluster: (sabotage, seed) => new PaxosCluster({ seed, members: 3, leaseReads: true, sabotage }),
-  request: 'prepare',
+  voteRequestType: 'prepare',
   answer: 'accepted',
 });

@@ -16,9 +16,12 @@ const FIRST_SEED: ReadonlyMap<string, number> = new Map([
 ]);
 
 describe('injected bugs in PBFT', () => {
-  it.each(PBFT_BUGS.filter(({ id }) => FIRST_SEED.has(id)))('random testing catches $id (B3, B4, B7, B9, B11)', (bug) => {
-    expect(detect(bug, { from: FIRST_SEED.get(bug.id) ?? 1, seeds: 5 })).toMatchObject({ caught: true });
-  });
+  it.each(PBFT_BUGS.filter(({ id }) => FIRST_SEED.has(id)))(
+    'random testing catches $id (B3, B4, B7, B9, B11)',
+    (bug) => {
+      expect(detect(bug, { from: FIRST_SEED.get(bug.id) ?? 1, seeds: 5 })).toMatchObject({ caught: true });
+    },
+  );
 
   // A separate test, which covers all injected bugs, checks that these schedules catch their bugs.
   it('the hand-written schedules pass without an injected bug (B8, B10)', () => {

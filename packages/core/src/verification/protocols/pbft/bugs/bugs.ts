@@ -66,16 +66,16 @@ export const PBFT_BUGS = defineBugs<PbftSimulationOptions, PbftSimulationOptions
       change: { rules: { keepsReplies: () => false } },
     },
     'b8-time-out-stays': {
-      breaks: 'the time-out does not grow from view to view',
+      breaks: 'the timeout does not grow from view to view',
       source: `${PBFT}, §4.4: liveness`,
       change: { rules: { timeoutUs: (viewTimeoutUs) => viewTimeoutUs } },
       needs: {
-        why: 'in the general campaign the first time-out is enough once the faults have ended',
+        why: 'in the general campaign the first timeout is enough once the faults have ended',
         search: pbftFarApart,
       },
     },
     'b8-joins-nobody': {
-      breaks: 'a member leaves a view only by its own time-out, however many others have left',
+      breaks: 'a member leaves a view only by its own timeout, however many others have left',
       source: `${PBFT}, §4.4: liveness`,
       change: { rules: { joins: () => false } },
       needs: {
@@ -89,7 +89,7 @@ export const PBFT_BUGS = defineBugs<PbftSimulationOptions, PbftSimulationOptions
       change: { rules: { replies: () => 1 } },
     },
     'b10-any-progress-will-do': {
-      breaks: 'any executed request resets the time-out, so a primary can ignore one client for ever',
+      breaks: 'any executed request resets the timeout, so a primary can ignore one client for ever',
       source: 'Clement and others, "Making Byzantine fault tolerant systems tolerate Byzantine faults" (NSDI 2009)',
       change: { rules: { waitsFromUs: (sinceUs, progressUs) => Math.max(sinceUs, progressUs) } },
       needs: {

@@ -13,13 +13,13 @@ import { withByzantinePrimary } from './recorded-cluster.ts';
 export function starvedClient({ rules = {} }: PbftSimulationOptions, recording?: Recording): string | null {
   const cluster = withByzantinePrimary(rules, recording);
   const proofs = cluster.proofs(1);
-  cluster.tell(cluster.request(CLIENT, 1, 'starved', 1));
+  cluster.broadcast(cluster.request(CLIENT, 1, 'starved', 1));
   for (let sequence = 1; cluster.status(2).view === 0 && sequence <= 60; sequence++) {
     const batch = [cluster.request(CLIENT + 1, sequence, 'x', sequence)];
-    const vote = { type: 'prePrepare', member: 1, view: 0, sequence, digest: proofs.digestOf(batch) } as const;
+    const vote = { type: 'prePrepare', member: 1, view: 0, sequence, digest: proofs.digestBatch(batch) } as const;
     const prePrepare = proofs.sign<Vote>(vote);
-    cluster.tell({ type: 'proposal', prePrepare, batch });
-    cluster.tell(proofs.sign<Vote>({ ...vote, type: 'commit' }));
+    cluster.broadcast({ type: 'proposal', prePrepare, batch });
+    cluster.broadcast(proofs.sign<Vote>({ ...vote, type: 'commit' }));
     cluster.run(40 * MS);
   }
   if (cluster.status(2).view > 0) return null;
@@ -32,7 +32,7 @@ export function starvedClient({ rules = {} }: PbftSimulationOptions, recording?:
  */
 export function unawareMember({ rules = {} }: PbftSimulationOptions, recording?: Recording): string | null {
   const cluster = withByzantinePrimary(rules, recording);
-  cluster.tell(cluster.request(CLIENT, 1, 'x', 1), [2, 3]);
+  cluster.broadcast(cluster.request(CLIENT, 1, 'x', 1), [2, 3]);
   cluster.run(600 * MS);
   if (cluster.answers(CLIENT, 1).size > 0) return null;
   return 'two members have left for another view 200 ms ago, and wait for one that has no reason of its own to leave';

@@ -83,7 +83,7 @@ const ELECTION_TIMEOUT_US = 100_000;
 interface LeasedCluster {
   readonly cluster: SimulatedCluster;
   /** The ID of the initial leader. `others` are the remaining members. */
-  readonly old: number;
+  readonly oldLeader: number;
   readonly others: readonly number[];
 }
 
@@ -91,12 +91,12 @@ interface LeasedCluster {
 function createLeasedCluster(sabotage: RaftSabotage, seed: number, recording?: Recording): LeasedCluster {
   const cluster = withRecording(new SimulatedCluster({ seed, members: 3, sabotage }), recording);
   cluster.runUntil(() => cluster.leader() !== 0, 3 * TTL_US);
-  const old = cluster.leader();
+  const oldLeader = cluster.leader();
   cluster.run(ELECTION_TIMEOUT_US);
-  cluster.propose(old, { type: 'leaseGrant', id: LEASE_ID, ttlSeconds: 1 });
-  const put = cluster.propose(old, { type: 'put', key: utf8('k'), lease: LEASE_ID });
+  cluster.propose(oldLeader, { type: 'leaseGrant', id: LEASE_ID, ttlSeconds: 1 });
+  const put = cluster.propose(oldLeader, { type: 'put', key: utf8('k'), lease: LEASE_ID });
   cluster.runUntil(() => cluster.outcome(put).type === 'applied', ELECTION_TIMEOUT_US);
-  return { cluster, old, others: cluster.ids.filter((id) => id !== old) };
+  return { cluster, oldLeader, others: cluster.ids.filter((id) => id !== oldLeader) };
 }
 
 /**
@@ -104,9 +104,9 @@ function createLeasedCluster(sabotage: RaftSabotage, seed: number, recording?: R
  * and is replaced. The new leader renews the lease. Then the old leader reconnects and forwards its proposal.
  */
 export const lateRevocation: Schedule = (sabotage, seed, recording) => {
-  const { cluster, old, others } = createLeasedCluster(sabotage, seed, recording);
+  const { cluster, oldLeader, others } = createLeasedCluster(sabotage, seed, recording);
   cluster.run(TTL_US - ELECTION_TIMEOUT_US);
-  cluster.partition([old], others);
+  cluster.partition([oldLeader], others);
   cluster.runUntil(() => others.includes(cluster.leader()), TTL_US);
   cluster.read(cluster.leader(), { type: 'leaseGet', id: LEASE_ID });
   cluster.run(ELECTION_TIMEOUT_US / 10);
@@ -119,15 +119,15 @@ export const lateRevocation: Schedule = (sabotage, seed, recording) => {
  * keep-alive for the lease.
  */
 export const keepAliveAtDeposedLeader: Schedule = (sabotage, seed, recording) => {
-  const { cluster, old, others } = createLeasedCluster(sabotage, seed, recording);
+  const { cluster, oldLeader, others } = createLeasedCluster(sabotage, seed, recording);
   const [next = 0] = others;
-  cluster.filter = (_, to, message) => (message.type === 'requestVote' && to === old ? 'drop' : 'deliver');
-  cluster.transferLeadership(old, next);
+  cluster.filter = (_, to, message) => (message.type === 'requestVote' && to === oldLeader ? 'drop' : 'deliver');
+  cluster.transferLeadership(oldLeader, next);
   cluster.runUntil(() => cluster.member(next).status()?.role === 'candidate', ELECTION_TIMEOUT_US);
-  cluster.partition([old], others);
+  cluster.partition([oldLeader], others);
   cluster.runUntil(() => cluster.member(next).status()?.role === 'leader', ELECTION_TIMEOUT_US);
   cluster.run(ELECTION_TIMEOUT_US / 4);
-  cluster.read(old, { type: 'leaseGet', id: LEASE_ID });
+  cluster.read(oldLeader, { type: 'leaseGet', id: LEASE_ID });
   cluster.run(2 * TTL_US);
 };
 

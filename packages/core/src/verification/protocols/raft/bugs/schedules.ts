@@ -262,7 +262,7 @@ export const powerLossAfterFailedSync: Schedule = (sabotage, seed, recording) =>
 /** Schedules that expose bugs in read leases. */
 export const leases = leaseSchedules<RaftMessage, RaftSabotage>({
   newCluster: (sabotage, seed) => new SimulatedCluster({ seed, members: 3, leaseReads: true, sabotage }),
-  request: 'requestVote',
-  begins: (message) => message.type === 'requestVote' && message.preVote,
+  voteRequestType: 'requestVote',
+  startsCampaign: (message) => message.type === 'requestVote' && message.preVote,
   answer: 'appended',
 });

@@ -7,7 +7,7 @@ import type { StoryMessage } from '../../../simulation/story/step.ts';
 import type { Intent } from '../../../simulation/workloads/index.ts';
 import type { Recording } from '../../zoo/recording.ts';
 import { type ClusterSettings, MS, RegistersCluster, type RegistersTracer } from '../manual-cluster.ts';
-import { summarizeContent, stateOf } from '../protocol.ts';
+import { stateOf, summarizeContent } from '../protocol.ts';
 
 type Event = Parameters<Registers['step']>[1];
 

@@ -4,7 +4,7 @@ import { utf8 } from '../../../../base/bytes.ts';
 import { VectorClock } from '../../../../clocks/index.ts';
 import type { RegisterRules } from '../../../../registers/rules.ts';
 import type { Recording } from '../../zoo/recording.ts';
-import { causeBeyondReach, MS } from '../manual-cluster.ts';
+import { MS, writeHiddenCause } from '../manual-cluster.ts';
 import { carriesVersions, newCluster } from './recorded-cluster.ts';
 
 const SECOND = 1_000 * MS;
@@ -19,23 +19,23 @@ function describeMismatch(what: string, found: string | null, expected: string):
  */
 export function weakerWriteDuringRead(rules: Partial<RegisterRules>, recording?: Recording): string | null {
   const cluster = newCluster({ rules }, recording);
-  cluster.later(cluster.write(2, 'x', 'old', 'strong'));
+  cluster.runAndGetOutcome(cluster.write(2, 'x', 'old', 'strong'));
   cluster.member(1).wallMs -= 450;
   cluster.cut = (from, to) => (from === 1 && to === 3) || (from === 3 && to === 1);
-  cluster.keep = (_, to, message) => to === 1 && message.type === 'queried';
+  cluster.holdFilter = (_, to, message) => to === 1 && message.type === 'queried';
   const read = cluster.read(1, 'x', 'strong', { timeoutUs: 10 * SECOND });
   cluster.deliver();
-  cluster.keep = (_, to, message) => to === 1 && carriesVersions(message);
-  const answers = cluster.kept;
-  cluster.kept = [];
-  cluster.later(cluster.write(2, 'x', 'strong', 'strong'), MS);
-  cluster.keep = (from, _, message) => from === 1 && message.type === 'push';
-  cluster.later(cluster.write(1, 'x', 'weaker', 'eventual'), MS);
-  cluster.keep = () => false;
-  cluster.kept = answers;
+  cluster.holdFilter = (_, to, message) => to === 1 && carriesVersions(message);
+  const answers = cluster.heldMessages;
+  cluster.heldMessages = [];
+  cluster.runAndGetOutcome(cluster.write(2, 'x', 'strong', 'strong'), MS);
+  cluster.holdFilter = (from, _, message) => from === 1 && message.type === 'push';
+  cluster.runAndGetOutcome(cluster.write(1, 'x', 'weaker', 'eventual'), MS);
+  cluster.holdFilter = () => false;
+  cluster.heldMessages = answers;
   cluster.release();
   cluster.run(100 * MS);
-  const next = cluster.told(read) === 'strong' ? null : cluster.later(cluster.read(3, 'x', 'strong'), MS);
+  const next = cluster.told(read) === 'strong' ? null : cluster.runAndGetOutcome(cluster.read(3, 'x', 'strong'), MS);
   return next === 'strong' ? `a strong read returned ${cluster.told(read)}, and the next one ${next} again` : null;
 }
 
@@ -47,15 +47,21 @@ export function retryAfterOverwrite(rules: Partial<RegisterRules>, recording?: R
   const cluster = newCluster({ rules }, recording);
   cluster.cut = (from, _, message) => from === 1 && carriesVersions(message);
   const write = cluster.write(1, 'x', 'a', 'strong');
-  cluster.later(write);
+  cluster.runAndGetOutcome(write);
   cluster.heal();
   cluster.run(2 * SECOND);
   const outcome = cluster.answers.get(write);
-  const seen = cluster.later(cluster.read(2, 'x', 'strong'));
-  cluster.later(cluster.write(2, 'x', 'b', 'strong'));
-  cluster.later(cluster.write(1, 'x', 'a', 'strong', { tag: outcome?.type === 'Unknown' ? outcome.tag : null }));
+  const seen = cluster.runAndGetOutcome(cluster.read(2, 'x', 'strong'));
+  cluster.runAndGetOutcome(cluster.write(2, 'x', 'b', 'strong'));
+  cluster.runAndGetOutcome(
+    cluster.write(1, 'x', 'a', 'strong', { tag: outcome?.type === 'Unknown' ? outcome.tag : null }),
+  );
   return seen === 'a'
-    ? describeMismatch('after a was read, and overwritten', cluster.later(cluster.read(2, 'x', 'strong')), 'b')
+    ? describeMismatch(
+        'after a was read, and overwritten',
+        cluster.runAndGetOutcome(cluster.read(2, 'x', 'strong')),
+        'b',
+      )
     : null;
 }
 
@@ -63,29 +69,29 @@ export function retryAfterOverwrite(rules: Partial<RegisterRules>, recording?: R
 export function lostDiskThenMajority(rules: Partial<RegisterRules>, recording?: Recording): string | null {
   const cluster = newCluster({ rules }, recording);
   cluster.cut = (from, to) => from === 3 || to === 3;
-  cluster.later(cluster.write(1, 'x', 'a', 'strong'));
+  cluster.runAndGetOutcome(cluster.write(1, 'x', 'a', 'strong'));
   cluster.wipe(2);
   cluster.cut = (from, to) => from === 1 || to === 1;
   cluster.start(2);
   cluster.run(5 * SECOND);
-  const found = cluster.later(cluster.read(3, 'x', 'strong'));
+  const found = cluster.runAndGetOutcome(cluster.read(3, 'x', 'strong'));
   return found === 'absent' ? 'a strong write that a majority acknowledged is gone with one disk' : null;
 }
 
 /** A member responds and then loses its disk. The late response completes a quorum. */
 export function lateAckFromLostDisk(rules: Partial<RegisterRules>, recording?: Recording): string | null {
   const cluster = newCluster({ rules }, recording);
-  cluster.keep = (from, to, message) => from === 2 && to === 1 && message.type === 'stored';
+  cluster.holdFilter = (from, to, message) => from === 2 && to === 1 && message.type === 'stored';
   cluster.cut = (from, to) => (from === 1 && to === 3) || (from === 3 && to === 1);
   const write = cluster.write(1, 'x', 'a', 'strong', { timeoutUs: 60 * SECOND });
   cluster.run(MS);
-  const heldAcks = cluster.kept;
-  cluster.keep = () => false;
+  const heldAcks = cluster.heldMessages;
+  cluster.holdFilter = () => false;
   cluster.cut = (from, _, message) => message.type === 'store' || (from === 1 && carriesVersions(message));
   cluster.wipe(2);
   cluster.start(2);
   cluster.run(10 * SECOND);
-  cluster.kept = heldAcks;
+  cluster.heldMessages = heldAcks;
   cluster.release();
   if (cluster.told(write) !== 'written at strong') return null;
   return 'a strong write was acknowledged that one member holds: its other copy was on the disk that is gone';
@@ -97,14 +103,14 @@ export function lateAckFromLostDisk(rules: Partial<RegisterRules>, recording?: R
  */
 export function readWithOldMembership(rules: Partial<RegisterRules>, recording?: Recording): string | null {
   const cluster = newCluster({ rules }, recording);
-  cluster.later(cluster.write(1, 'x', 'old', 'strong'));
-  cluster.move([1, 2, 3, 4], { told: [1, 2, 4] });
+  cluster.runAndGetOutcome(cluster.write(1, 'x', 'old', 'strong'));
+  cluster.move([1, 2, 3, 4], { notify: [1, 2, 4] });
   cluster.run(SECOND);
-  cluster.move([1, 2, 3, 4, 5], { told: [1, 2, 4, 5] });
+  cluster.move([1, 2, 3, 4, 5], { notify: [1, 2, 4, 5] });
   cluster.run(SECOND);
   cluster.cut = (from, to, message) => ((to === 2 || to === 3) && carriesVersions(message)) || (from === 3 && to === 1);
-  if (cluster.later(cluster.write(4, 'x', 'new', 'strong'), 100 * MS) !== 'written at strong') return null;
-  const found = cluster.later(cluster.read(3, 'x', 'strong'));
+  if (cluster.runAndGetOutcome(cluster.write(4, 'x', 'new', 'strong'), 100 * MS) !== 'written at strong') return null;
+  const found = cluster.runAndGetOutcome(cluster.read(3, 'x', 'strong'));
   return found === 'old' ? 'a strong read returned a value that had been overwritten strongly before' : null;
 }
 
@@ -136,7 +142,7 @@ export function tagFromTheFuture(rules: Partial<RegisterRules>, recording?: Reco
   cluster.run(2 * SECOND);
   return describeMismatch(
     'a strong write of a key whose tag is ahead',
-    cluster.later(cluster.write(1, 'x', 'now', 'strong')),
+    cluster.runAndGetOutcome(cluster.write(1, 'x', 'now', 'strong')),
     'written at strong',
   );
 }
@@ -165,13 +171,13 @@ const SIBLING_BUCKETS = [{ prefix: 's/', admits: 'siblings' }] as const;
 /** A key is deleted and its tombstone is collected. Then a client writes with the context that it read before. */
 export function oldContextAfterCollection(rules: Partial<RegisterRules>, recording?: Recording): string | null {
   const cluster = newCluster({ rules, buckets: SIBLING_BUCKETS }, recording);
-  cluster.later(cluster.writeSibling(1, 's/x', 'a'));
+  cluster.runAndGetOutcome(cluster.writeSibling(1, 's/x', 'a'));
   const { context } = cluster.siblings(1, 's/x');
-  cluster.later(cluster.writeSibling(1, 's/x', null, { context }));
+  cluster.runAndGetOutcome(cluster.writeSibling(1, 's/x', null, { context }));
   cluster.run(30 * SECOND);
   if (cluster.replica(1).status().records > 0) return null;
-  cluster.later(cluster.writeSibling(1, 's/x', 'b'));
-  cluster.later(cluster.writeSibling(2, 's/x', 'c', { context }));
+  cluster.runAndGetOutcome(cluster.writeSibling(1, 's/x', 'b'));
+  cluster.runAndGetOutcome(cluster.writeSibling(2, 's/x', 'c', { context }));
   cluster.run(SECOND);
   return describeMismatch('beside a value that no context has seen', cluster.siblings(3, 's/x').values.join(), 'c,b');
 }
@@ -179,7 +185,7 @@ export function oldContextAfterCollection(rules: Partial<RegisterRules>, recordi
 /** A client writes the same key repeatedly without ever reading it. */
 export function blindWriter(rules: Partial<RegisterRules>, recording?: Recording): string | null {
   const cluster = newCluster({ rules, buckets: SIBLING_BUCKETS, limits: { siblings: 8 } }, recording);
-  for (let i = 0; i < 20; i++) cluster.later(cluster.writeSibling(1, 's/x', `${i}`), MS);
+  for (let i = 0; i < 20; i++) cluster.runAndGetOutcome(cluster.writeSibling(1, 's/x', `${i}`), MS);
   const { length } = cluster.siblings(1, 's/x').values;
   return length > 8 ? `a key has ${length} siblings, for its writer never reads` : null;
 }
@@ -190,7 +196,7 @@ export function blindWriter(rules: Partial<RegisterRules>, recording?: Recording
  */
 export function siblingBeforeCause(rules: Partial<RegisterRules>, recording?: Recording): string | null {
   const cluster = newCluster({ rules, buckets: SIBLING_BUCKETS }, recording);
-  const token = causeBeyondReach(cluster);
+  const token = writeHiddenCause(cluster);
   cluster.writeSibling(1, 's/x', 'effect', { level: 'causal', token });
   cluster.run(MS);
   cluster.writeSibling(2, 's/x', 'other');
@@ -203,13 +209,13 @@ export function siblingBeforeCause(rules: Partial<RegisterRules>, recording?: Re
 /** A copy of a value is in flight while the value is deleted everywhere and its tombstone is collected. */
 export function lateCopyOfADeletedValue(rules: Partial<RegisterRules>, recording?: Recording): string | null {
   const cluster = newCluster({ rules }, recording);
-  cluster.keep = (_, to, message) => to === 3 && message.type === 'push';
-  cluster.later(cluster.write(1, 'x', 'a', 'eventual'), MS);
-  const late = cluster.kept;
-  cluster.keep = () => false;
-  cluster.later(cluster.write(2, 'x', null, 'eventual'));
+  cluster.holdFilter = (_, to, message) => to === 3 && message.type === 'push';
+  cluster.runAndGetOutcome(cluster.write(1, 'x', 'a', 'eventual'), MS);
+  const late = cluster.heldMessages;
+  cluster.holdFilter = () => false;
+  cluster.runAndGetOutcome(cluster.write(2, 'x', null, 'eventual'));
   cluster.run(30 * SECOND);
-  cluster.kept = late;
+  cluster.heldMessages = late;
   cluster.release();
   cluster.run(30 * SECOND);
   return describeMismatch(

@@ -4,7 +4,20 @@ import { COUNT, checkArgument, FLAG, fields, NON_NEGATIVE, POSITIVE } from '../.
 import type { Json } from '../../../simulation/protocol.ts';
 import { type Choice, done, type Intent, type Step, type Workload } from '../../../simulation/workloads/workload.ts';
 import type { StoreRequest } from '../types.ts';
-import { ask, askRead, findValue, get, hasValue, getKvs, list, put, remove, succeeded, hasModRevision, guardedTxn } from './kv-requests.ts';
+import {
+  ask,
+  askRead,
+  findValue,
+  get,
+  getKvs,
+  guardedTxn,
+  hasModRevision,
+  hasValue,
+  list,
+  put,
+  remove,
+  succeeded,
+} from './kv-requests.ts';
 
 const KEYS = { keys: POSITIVE, hot: FLAG };
 const KEY_OPTIONS = fields<KeyOptions>(KEYS);
@@ -74,7 +87,8 @@ export const kv = {
       model: 'append-log',
       begin: (choice) => chooseReadOr('append', chooseKey(options, choice), choice),
       next({ f, key, value }, answers) {
-        if (f === 'read') return answers.length === 0 ? askRead(get(key)) : done(findValue(answers[0], key).value ?? []);
+        if (f === 'read')
+          return answers.length === 0 ? askRead(get(key)) : done(findValue(answers[0], key).value ?? []);
         return readThenChange(key, answers, (log) => [...((log ?? []) as readonly Json[]), value], value);
       },
     };
@@ -129,7 +143,8 @@ export const kv = {
         if (head === undefined) return askRead(list('queue/', 1));
         const oldest = getKvs(head)[0];
         if (oldest === undefined) return done(null);
-        if (answers.length === 1) return ask(guardedTxn([hasModRevision(oldest.key, oldest.mod)], [remove(oldest.key)]));
+        if (answers.length === 1)
+          return ask(guardedTxn([hasModRevision(oldest.key, oldest.mod)], [remove(oldest.key)]));
         return succeeded(answers[1]) ? done(JSON.parse(oldest.value)) : done(null, 'fail');
       },
     };
@@ -234,7 +249,9 @@ function nextBankStep({ f, value }: Intent, answers: readonly Json[], accounts: 
   const left = Number(source.value ?? openingBalance) - amount;
   if (left < 0) return done(value, 'fail');
   const changes = [put(`bank/${from}`, left), put(`bank/${to}`, Number(target.value ?? openingBalance) + amount)];
-  return ask(guardedTxn([hasModRevision(`bank/${from}`, source.mod), hasModRevision(`bank/${to}`, target.mod)], changes));
+  return ask(
+    guardedTxn([hasModRevision(`bank/${from}`, source.mod), hasModRevision(`bank/${to}`, target.mod)], changes),
+  );
 }
 
 /**

@@ -36,7 +36,8 @@ function chooseLeaseOperation({ draw, fresh, known }: Choice): Intent {
   const lastLeaseOperation = known(LEASE_KEY);
   const roll = draw(100);
   // Sometimes grant a new lease without revoking the old one, which then expires.
-  if (lastLeaseOperation === null || lastLeaseOperation.f === 'revoke' || roll < 10) return { f: 'grant', key: LEASE_KEY, value: fresh() };
+  if (lastLeaseOperation === null || lastLeaseOperation.f === 'revoke' || roll < 10)
+    return { f: 'grant', key: LEASE_KEY, value: fresh() };
   const f = roll < 40 || lastLeaseOperation.f === 'grant' ? 'attach' : roll < 90 ? 'keepAlive' : 'revoke';
   return { f, key: LEASE_KEY, value: lastLeaseOperation.value };
 }

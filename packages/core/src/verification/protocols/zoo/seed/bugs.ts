@@ -35,7 +35,7 @@ const STORE_BUGS = defineSeedBugs(seedStore, {
   's2-seed-heals-without-exchange': {
     breaks: 'healing a partition exchanges no data',
     source: 'Demers and others, "Epidemic algorithms for replicated database maintenance" (1987): anti-entropy',
-    change: { healsWithoutExchange: true },
+    change: { skipsSyncAfterPartition: true },
   },
   's3-seed-rolls-back-by-deleting': {
     breaks: 'a write that reached too few members is undone by deleting its key',
@@ -50,7 +50,7 @@ const STORE_BUGS = defineSeedBugs(seedStore, {
   's5-seed-reads-count-only-holders': {
     breaks: 'a strong read counts only members that have the key, and does not write back',
     source: 'Attiya, Bar-Noy and Dolev, "Sharing memory robustly in message-passing systems" (1995)',
-    change: { readsOnlyHolders: true },
+    change: { countsOnlyMembersWithKey: true },
   },
   's6-seed-locks-while-waiting': {
     breaks: 'a node holds its lock while it waits for others, so two nodes that write to each other deadlock',
@@ -75,7 +75,7 @@ const RAFT_BUGS = defineSeedBugs(seedRaft, {
   's8-seed-keeps-nothing': {
     breaks: 'term, vote and log are lost at a restart',
     source: 'Raft paper, Figure 2: currentTerm, votedFor and log[] are persistent',
-    change: { keepsNothing: true },
+    change: { persistsNothing: true },
   },
   's8-seed-votes-by-chance': {
     also: ['S9'],
@@ -85,8 +85,8 @@ const RAFT_BUGS = defineSeedBugs(seedRaft, {
   },
   's8-seed-races-through-terms': {
     breaks: 'a candidate that reaches nobody raises its term in a loop',
-    source: 'Raft paper §5.2: a candidate waits for an election time-out',
-    change: { racesThroughTerms: true },
+    source: 'Raft paper §5.2: a candidate waits for an election timeout',
+    change: { incrementsTermEveryTick: true },
   },
   's9-seed-never-steps-down': {
     breaks: 'a leader ignores later terms',

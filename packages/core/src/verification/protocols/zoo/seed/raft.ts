@@ -205,7 +205,7 @@ export class SeedRaft implements Participant<RaftMessage> {
     const request: RaftMessage = { type: 'requestVote', term, lastTerm: log.at(-1)?.term ?? 0, length: log.length };
     for (const peer of this.#others()) this.#sendAfterSync(peer, request);
     this.#resetElectionTimer();
-    if (this.#bugs.racesThroughTerms) this.#self.setTimer('election', LOOP_US);
+    if (this.#bugs.incrementsTermEveryTick) this.#self.setTimer('election', LOOP_US);
   }
 
   #becomeLeader(): void {
@@ -247,7 +247,7 @@ export class SeedRaft implements Participant<RaftMessage> {
   }
 
   #persist(): void {
-    if (this.#bugs.keepsNothing) return;
+    if (this.#bugs.persistsNothing) return;
     const { term, votedFor, log } = this.state;
     this.state.writes++;
     this.#self.store('state', { term, votedFor, log } as unknown as Json);

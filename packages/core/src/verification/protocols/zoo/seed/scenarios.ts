@@ -80,7 +80,7 @@ export function seedRaft(bugs: Partial<SeedBugSwitches> = {}): Scenario<Particip
         const terms = simulation.status().map((status) => (status?.state as RaftState | undefined)?.term ?? 0);
         const maxTerm = (MEMBERS * simulation.nowUs) / ELECTION_US;
         const term = Math.max(...terms);
-        return term <= maxTerm ? true : `term ${term} came sooner than ${term} election time-outs`;
+        return term <= maxTerm ? true : `term ${term} came sooner than ${term} election timeouts`;
       },
     })
     .sometimes('the leader changes', ({ simulation }) =>

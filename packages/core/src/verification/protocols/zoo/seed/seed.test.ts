@@ -87,7 +87,7 @@ describe('the naive store and the naive Raft', () => {
   });
 
   it('the bugs show only under faults: the same seeds pass without them (S14)', () => {
-    for (const buggyScenario of [seedStore({ countsOnlyReachable: true }), seedRaft({ keepsNothing: true })]) {
+    for (const buggyScenario of [seedStore({ countsOnlyReachable: true }), seedRaft({ persistsNothing: true })]) {
       expect(buggyScenario.run({ seeds: 10 }).violations).not.toEqual([]);
       expect(buggyScenario.faults().run({ seeds: 10 }).violations).toEqual([]);
     }

@@ -135,10 +135,10 @@ export class SeedStore implements Participant<StoreMessage> {
     const isQuerying = operation.writes === null;
     if (this.#isNewer(record, operation.newest)) operation.newest = record;
     const { f } = operation.intent;
-    if (isQuerying && f === 'read' && this.#bugs.readsOnlyHolders && record === null) return;
+    if (isQuerying && f === 'read' && this.#bugs.countsOnlyMembersWithKey && record === null) return;
     if (!operation.heard.includes(from)) operation.heard.push(from);
     if (operation.heard.length < operation.required) return;
-    const isDone = f === 'read' && (this.#bugs.readsOnlyHolders || operation.newest === null);
+    const isDone = f === 'read' && (this.#bugs.countsOnlyMembersWithKey || operation.newest === null);
     if (isQuerying && !isDone) return this.#write(operation);
     this.#self.ok(operation.id, f === 'read' ? (operation.newest?.value ?? null) : operation.intent.value);
     this.#finish(operation);
@@ -219,7 +219,7 @@ export class SeedStore implements Participant<StoreMessage> {
 
   #markUnreachable(peer: number): void {
     this.state.reached = this.state.reached.filter((other) => other !== peer);
-    if (this.#bugs.healsWithoutExchange) this.state.owed[peer] = [];
+    if (this.#bugs.skipsSyncAfterPartition) this.state.owed[peer] = [];
   }
 
   #apply(key: string, record: DataRecord): void {
@@ -246,7 +246,7 @@ export class SeedStore implements Participant<StoreMessage> {
   }
 
   #peers(): readonly number[] {
-    return this.#bugs.healsWithoutExchange ? this.state.reached : this.#others();
+    return this.#bugs.skipsSyncAfterPartition ? this.state.reached : this.#others();
   }
 
   #isLocked(): boolean {

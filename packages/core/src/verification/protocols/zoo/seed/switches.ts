@@ -3,23 +3,23 @@ export interface SeedBugSwitches {
   /** S1: a majority is counted over the reachable members only. */
   readonly countsOnlyReachable: boolean;
   /** S2: unreachable members are sent nothing, not even after they are reachable again. */
-  readonly healsWithoutExchange: boolean;
+  readonly skipsSyncAfterPartition: boolean;
   /** S3: a write that reached too few members is reported as failed, and its key is deleted. */
   readonly rollsBackByDeleting: boolean;
   /** S4: the later wall clock wins, and a write does not ask for the newest version first. */
   readonly ordersByWallClock: boolean;
   /** S5: a strong read counts only members that have the key, and does not write back what it returns. */
-  readonly readsOnlyHolders: boolean;
+  readonly countsOnlyMembersWithKey: boolean;
   /** S6: a node serves no other request while one of its strong operations is waiting. */
   readonly locksWhileWaiting: boolean;
   /** S7: each message is sent once. */
   readonly sendsOnce: boolean;
   /** S8: term, vote and log are kept in memory only. */
-  readonly keepsNothing: boolean;
+  readonly persistsNothing: boolean;
   /** S8: votes are granted with a probability of 70 %, regardless of earlier votes and of the logs. */
   readonly votesRandomly: boolean;
   /** S8: a candidate starts a new term on each iteration of its loop. */
-  readonly racesThroughTerms: boolean;
+  readonly incrementsTermEveryTick: boolean;
   /** S9: a leader never becomes a follower. */
   readonly neverStepsDown: boolean;
   /** S9: followers receive heartbeats without entries, and count as having the entries. */
@@ -30,15 +30,15 @@ export interface SeedBugSwitches {
 
 export const NO_BUGS: SeedBugSwitches = {
   countsOnlyReachable: false,
-  healsWithoutExchange: false,
+  skipsSyncAfterPartition: false,
   rollsBackByDeleting: false,
   ordersByWallClock: false,
-  readsOnlyHolders: false,
+  countsOnlyMembersWithKey: false,
   locksWhileWaiting: false,
   sendsOnce: false,
-  keepsNothing: false,
+  persistsNothing: false,
   votesRandomly: false,
-  racesThroughTerms: false,
+  incrementsTermEveryTick: false,
   neverStepsDown: false,
   sendsNoEntries: false,
   skipsFirstEntry: false,

@@ -25,7 +25,7 @@ interface ShopSetting {
   readonly type: 'shop';
   readonly workers: number;
   /** The bulkhead's limit on workers that wait for reviews. If absent, there is no bulkhead. */
-  readonly forReviews?: number;
+  readonly reviewLimit?: number;
   readonly trouble: 'hangs' | 'rush';
 }
 
@@ -52,16 +52,16 @@ export function recording(past: readonly Part[], next: readonly Part[]): Frame[]
 
 function applyPart(frame: Frame, part: Part): Frame {
   if (part.type === 'run') return { ...frame, atMs: part.untilS * 1_000 };
-  return { ...timelineOf(part.worlds), atMs: part.atS * 1_000 };
+  return { ...buildTimeline(part.worlds), atMs: part.atS * 1_000 };
 }
 
 /** Simulates these worlds, and returns their timeline at its end. */
-export function timelineOf(settings: readonly Setting[]): Timeline {
+export function buildTimeline(settings: readonly Setting[]): Timeline {
   const untilMs = Math.max(...settings.map(({ type }) => UNTIL_MS[type]));
-  return { worlds: settings.map(worldOf), untilMs, atMs: untilMs };
+  return { worlds: settings.map(simulateWorld), untilMs, atMs: untilMs };
 }
 
-export function worldOf(setting: Setting): World {
+export function simulateWorld(setting: Setting): World {
   const { title } = setting;
   switch (setting.type) {
     case 'crowd':
@@ -86,7 +86,7 @@ function scheduleEvery(
   for (let atMs = fromMs; atMs < toMs; atMs += gapMs) clock.schedule(atMs, callback);
 }
 
-const CROWD = { clients: 40, atOnce: 10, callMs: 250, stopsMs: 1_000, restartMs: 2_400 } as const;
+const CROWD = { clients: 40, maxConcurrency: 10, callMs: 250, crashAtMs: 1_000, restartMs: 2_400 } as const;
 const RETRYABLE_FAILURE = {
   retryable: true,
   ambiguous: false,
@@ -109,7 +109,7 @@ function simulateCrowd({ growth, jitter, seed }: HerdSetting): WorldResult {
     clock.schedule(CROWD.restartMs, () => states.push({ fromMs: clock.now(), state: 'runs' }));
     for (const end of running) end('failed');
   };
-  clock.schedule(CROWD.stopsMs, crash);
+  clock.schedule(CROWD.crashAtMs, crash);
   for (let row = 0; row < CROWD.clients; row++) {
     const progress = { failures: 0, previousDelayMs: 0 };
     const call = (): void => {
@@ -123,10 +123,10 @@ function simulateCrowd({ growth, jitter, seed }: HerdSetting): WorldResult {
       };
       running.add(end);
       if (states.at(-1)?.state === 'down') end('failed');
-      else if (running.size > CROWD.atOnce) crash();
+      else if (running.size > CROWD.maxConcurrency) crash();
       else clock.schedule(CROWD.callMs, () => end('answered'));
     };
-    clock.schedule(CROWD.stopsMs, call);
+    clock.schedule(CROWD.crashAtMs, call);
   }
   clock.advanceSynchronously(UNTIL_MS.crowd);
   return {
@@ -140,7 +140,7 @@ function simulateCrowd({ growth, jitter, seed }: HerdSetting): WorldResult {
   };
 }
 
-const CALLER = { gapMs: 300, callMs: 150, timeoutMs: 1_000, hangsMs: 1_600, recoversMs: 10_000, rows: 4 } as const;
+const CALLER = { gapMs: 300, callMs: 150, timeoutMs: 1_000, hangAtMs: 1_600, recoverAtMs: 10_000, rows: 4 } as const;
 const BREAKER = {
   consecutiveFailures: 3,
   window: null,
@@ -175,7 +175,7 @@ function simulateCaller({ breaker: kind }: BreakerSetting): WorldResult {
       calls.push({ ...call, toMs: fromMs, outcome: 'refused' });
       return;
     }
-    const hangs = fromMs >= CALLER.hangsMs && fromMs < CALLER.recoversMs;
+    const hangs = fromMs >= CALLER.hangAtMs && fromMs < CALLER.recoverAtMs;
     const durationMs = hangs ? CALLER.timeoutMs : CALLER.callMs;
     calls.push({ ...call, toMs: fromMs + durationMs, outcome: hangs ? 'failed' : 'answered' });
     clock.schedule(durationMs, () => breaker.settle(clock.now(), permit, hangs ? 'failure' : 'success', durationMs));
@@ -183,8 +183,8 @@ function simulateCaller({ breaker: kind }: BreakerSetting): WorldResult {
   clock.advanceSynchronously(UNTIL_MS.caller);
   const service: States = [
     { fromMs: 0, state: 'runs' },
-    { fromMs: CALLER.hangsMs, state: 'hangs' },
-    { fromMs: CALLER.recoversMs, state: 'runs' },
+    { fromMs: CALLER.hangAtMs, state: 'hangs' },
+    { fromMs: CALLER.recoverAtMs, state: 'runs' },
   ];
   return {
     bands: [{ name: 'service', states: service }, ...(kind === 'none' ? [] : [{ name: 'breaker', states }])],
@@ -198,12 +198,12 @@ function simulateCaller({ breaker: kind }: BreakerSetting): WorldResult {
   };
 }
 
-const SHOP = { gapMs: 400, callMs: 300, troubleMs: 2_000, rushGapMs: 80, rushEndsMs: 8_000 } as const;
+const SHOP = { gapMs: 400, callMs: 300, faultAtMs: 2_000, rushGapMs: 80, rushEndsMs: 8_000 } as const;
 
 /** The worker pool is itself a bulkhead, shared by all calls. */
-function simulateShop({ workers, forReviews = Infinity, trouble }: ShopSetting): WorldResult {
+function simulateShop({ workers, reviewLimit = Infinity, trouble }: ShopSetting): WorldResult {
   const clock = new VirtualPlatform();
-  const [workerPool, reviews] = [new BulkheadCore(workers, 0), new BulkheadCore(forReviews, 0)];
+  const [workerPool, reviews] = [new BulkheadCore(workers, 0), new BulkheadCore(reviewLimit, 0)];
   const isBusy = Array.from({ length: workers }, () => false);
   const calls: Call[] = [];
   const call = (kind: 'payment' | 'review'): void => {
@@ -220,7 +220,7 @@ function simulateShop({ workers, forReviews = Infinity, trouble }: ShopSetting):
     }
     // Payments take workers from the opposite end, so that the two kinds of call are easy to tell apart in the picture.
     const row = kind === 'review' ? isBusy.indexOf(false) : isBusy.lastIndexOf(false);
-    const hangs = kind === 'review' && trouble === 'hangs' && fromMs >= SHOP.troubleMs;
+    const hangs = kind === 'review' && trouble === 'hangs' && fromMs >= SHOP.faultAtMs;
     const durationMs = hangs ? UNTIL_MS.shop : SHOP.callMs;
     isBusy[row] = true;
     calls.push({ row, kind, fromMs, toMs: fromMs + durationMs, outcome: 'answered' });
@@ -231,12 +231,12 @@ function simulateShop({ workers, forReviews = Infinity, trouble }: ShopSetting):
   };
   scheduleEvery(clock, SHOP.gapMs, [0, UNTIL_MS.shop], () => call('review'));
   scheduleEvery(clock, SHOP.gapMs, [50, UNTIL_MS.shop], () => call('payment'));
-  if (trouble === 'rush') scheduleEvery(clock, SHOP.rushGapMs, [SHOP.troubleMs, SHOP.rushEndsMs], () => call('review'));
+  if (trouble === 'rush') scheduleEvery(clock, SHOP.rushGapMs, [SHOP.faultAtMs, SHOP.rushEndsMs], () => call('review'));
   clock.advanceSynchronously(UNTIL_MS.shop);
   const runs = { fromMs: 0, state: 'runs' } as const;
   return {
     bands: [
-      { name: 'reviews', states: trouble === 'hangs' ? [runs, { fromMs: SHOP.troubleMs, state: 'hangs' }] : [runs] },
+      { name: 'reviews', states: trouble === 'hangs' ? [runs, { fromMs: SHOP.faultAtMs, state: 'hangs' }] : [runs] },
     ],
     groups: [
       { name: 'workers', rows: workers },

@@ -33,7 +33,7 @@ export type Part =
 export interface ClockEvent extends EventName {
   readonly type: 'event' | 'send' | 'receive';
   /** For a receive event, the index of the matching send event; otherwise null. */
-  readonly sentBy: number | null;
+  readonly sendIndex: number | null;
   readonly wall: string;
   readonly lamport: number;
   /** The vector timestamp: how many events of each computer are known here. */
@@ -91,7 +91,7 @@ function applyPart(frame: Frame, part: Part): Frame {
       const known = part.pasts
         ? events.flatMap((_, i) => (marked.some((mark) => mark === i || events[mark]?.causes.includes(i)) ? [i] : []))
         : [];
-      const [first, second] = marked.map((mark) => vectorOf(events[mark]));
+      const [first, second] = marked.map((mark) => toVectorClock(events[mark]));
       const relation = first === undefined || second === undefined ? null : first.compare(second);
       return { ...frame, marked, known, relation, isLastAsked: false };
     }
@@ -113,22 +113,22 @@ function applyPart(frame: Frame, part: Part): Frame {
 function createEvent(events: readonly ClockEvent[], part: Extract<Part, EventName>): ClockEvent {
   const { type, at, text, minute } = part;
   const before = events.findLast((each) => each.at === at);
-  const sentBy = type === 'receive' ? events.findIndex((each) => each.type === 'send' && each.text === text) : null;
-  const message = sentBy === null ? undefined : events[sentBy];
+  const sendIndex = type === 'receive' ? events.findIndex((each) => each.type === 'send' && each.text === text) : null;
+  const message = sendIndex === null ? undefined : events[sendIndex];
   const lamport = new LamportClock(before?.lamport ?? 0);
-  const vector = vectorOf(before).merge(vectorOf(message)).tick(memberName(at));
+  const vector = toVectorClock(before).merge(toVectorClock(message)).tick(memberName(at));
   return {
     type,
     at,
     text,
-    sentBy,
+    sendIndex,
     wall: `12:${String(minute + (CLOCK_OFFSETS[at - 1] ?? 0)).padStart(2, '0')}`,
     lamport: message === undefined ? lamport.tick() : lamport.receive(message.lamport),
     vector: COMPUTERS.map((computer) => vector.get(memberName(computer))),
-    causes: events.flatMap((event, i) => (vectorOf(event).compare(vector) === 'before' ? [i] : [])),
+    causes: events.flatMap((event, i) => (toVectorClock(event).compare(vector) === 'before' ? [i] : [])),
   };
 }
 
-export function vectorOf(event: ClockEvent | undefined): VectorClock {
+export function toVectorClock(event: ClockEvent | undefined): VectorClock {
   return VectorClock.from((event?.vector ?? []).map((count, i) => [memberName(i + 1), count]));
 }

@@ -51,10 +51,10 @@ export function diagramShapes(
   return {
     left: isNarrow ? 16 : left - 18,
     lanes: COMPUTERS.map((computer) => ({ y: y(computer), name: memberName(computer) })),
-    messages: events.flatMap(({ sentBy, at }, i) => {
-      const from = events[sentBy ?? -1];
-      if (sentBy === null || from === undefined) return [];
-      return [{ path: arrow(x(sentBy), y(from.at), x(i), y(at)), isFaded: styleAt(i) === 'faded' }];
+    messages: events.flatMap(({ sendIndex, at }, i) => {
+      const from = events[sendIndex ?? -1];
+      if (sendIndex === null || from === undefined) return [];
+      return [{ path: arrow(x(sendIndex), y(from.at), x(i), y(at)), isFaded: styleAt(i) === 'faded' }];
     }),
     events: events.map((event, i) => {
       const look = styleAt(i);

@@ -15,7 +15,7 @@ function Picture({ frame }: { readonly frame: Frame }): JSX.Element {
   return (
     <div class="picture curves" ref={box}>
       {size.value.width > 0 && (
-        <Chart {...frame} {...size.value} maxSent={MAX_SENT} beforeName="in time in the last run" />
+        <Chart {...frame} {...size.value} maxSent={MAX_SENT} previousRunLabel="in time in the last run" />
       )}
     </div>
   );

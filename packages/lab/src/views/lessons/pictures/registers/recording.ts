@@ -1,6 +1,6 @@
 /** One register on five replicas, as in the Consistency view, and the results of reads at each. */
 import type { Level } from '@polder/core/registers';
-import type { Action } from '../../../levels/acts.ts';
+import type { Action } from '../../../levels/actions.ts';
 import { type Moment, RegisterWorld } from '../../../levels/world.ts';
 
 export type Part =

@@ -68,8 +68,11 @@ function applyPart(frame: Frame, part: Part): Frame[] {
   const { searches, timeline } = frame;
   switch (part.type) {
     case 'searches': {
-      const initialFailures = (test: Test): readonly boolean[] => (test === part.tests.at(-1) ? [] : findFailures(test));
-      return [{ ...EMPTY_FRAME, searches: part.tests.map((test) => ({ test, seeds: SEEDS, failed: initialFailures(test) })) }];
+      const initialFailures = (test: Test): readonly boolean[] =>
+        test === part.tests.at(-1) ? [] : findFailures(test);
+      return [
+        { ...EMPTY_FRAME, searches: part.tests.map((test) => ({ test, seeds: SEEDS, failed: initialFailures(test) })) },
+      ];
     }
     case 'search': {
       const last = searches.at(-1);

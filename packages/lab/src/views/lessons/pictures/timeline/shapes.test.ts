@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { backoff } from '../../lessons/backoff.ts';
 import { breaker } from '../../lessons/breaker.ts';
 import { bulkheads } from '../../lessons/bulkheads.ts';
-import { recording, worldOf } from '../calls/recording.ts';
+import { recording, simulateWorld } from '../calls/recording.ts';
 import { worldShapes } from './shapes.ts';
 import { countAt, statesAt } from './timeline.ts';
 
@@ -39,7 +39,7 @@ describe.each([backoff, breaker, bulkheads])('the lesson $id', ({ steps }) => {
 
 test('with jitter the service recovers for nearly every seed, not just the lesson’s', () => {
   const failingSeeds = Array.from({ length: 100 }, (_, i) => i + 1).filter((seed) => {
-    const world = worldOf({ type: 'crowd', title: '', growth: 'exponential', jitter: 'full', seed });
+    const world = simulateWorld({ type: 'crowd', title: '', growth: 'exponential', jitter: 'full', seed });
     return statesAt(world, 'service', Infinity).length > 3;
   });
   expect(failingSeeds.length, `seeds ${failingSeeds.join()}`).toBeLessThan(5);

@@ -21,7 +21,7 @@ export interface WorldShapes {
   /** Names of the bands and of the groups of rows. */
   readonly names: readonly Label[];
   readonly spans: readonly (Box & { readonly state: State; readonly label: Label | null })[];
-  readonly grounds: readonly Box[];
+  readonly backgrounds: readonly Box[];
   /** A rejected call is drawn as a cross. */
   readonly calls: readonly (Box & { readonly look: string; readonly isCross: boolean })[];
   /** A ring around each lost write, and one label for all of them. */
@@ -51,7 +51,12 @@ export function worldShapes(world: World, { atMs: nowMs, untilMs }: Timeline, { 
     top = y + bandHeight;
     names.push({ x: 0, y: y + bandHeight / 2 + 2, text: name });
     return statesAt(world, name, atMs).map(({ fromMs, state }, i, all) => {
-      const box = { x: x(fromMs), y, width: Math.max(3, x(all[i + 1]?.fromMs ?? atMs) - x(fromMs)), height: bandHeight - 4 };
+      const box = {
+        x: x(fromMs),
+        y,
+        width: Math.max(3, x(all[i + 1]?.fromMs ?? atMs) - x(fromMs)),
+        height: bandHeight - 4,
+      };
       return { ...box, state, label: stateLabel(state, box) };
     });
   });
@@ -61,13 +66,13 @@ export function worldShapes(world: World, { atMs: nowMs, untilMs }: Timeline, { 
   const singleRowGroups = world.groups.filter(({ rows }) => rows === 1).length;
   const otherRows = world.groups.reduce((sum, { rows }) => sum + rows, -singleRowGroups);
   const freeHeight = height - AXIS_HEIGHT - top - singleRowGroups * SINGLE_ROW_HEIGHT - world.groups.length * 3;
-  const grounds: Box[] = [];
+  const backgrounds: Box[] = [];
   const rows = world.groups.flatMap(({ name, rows: length }) => {
     const each = length === 1 ? SINGLE_ROW_HEIGHT : Math.min(MAX_ROW_HEIGHT, freeHeight / otherRows);
     const y = top;
     top += length * each + 3;
     names.push({ x: 0, y: y + (length * each) / 2 + 4, text: name });
-    grounds.push({ x: left, y, width: width - left, height: length * each });
+    backgrounds.push({ x: left, y, width: width - left, height: length * each });
     const barHeight = Math.min(10, Math.max(2, each * 0.72));
     return Array.from({ length }, (_, row) => ({ y: y + (row + 0.5) * each - barHeight / 2, height: barHeight }));
   });
@@ -76,7 +81,14 @@ export function worldShapes(world: World, { atMs: nowMs, untilMs }: Timeline, { 
     const look = `${kind} ${outcome}`;
     const crossSize = Math.min(barHeight, width < 600 ? 5 : 8);
     return outcome === 'refused'
-      ? { x: x(fromMs) - crossSize / 2, y: y + (barHeight - crossSize) / 2, width: crossSize, height: crossSize, look, isCross: true }
+      ? {
+          x: x(fromMs) - crossSize / 2,
+          y: y + (barHeight - crossSize) / 2,
+          width: crossSize,
+          height: crossSize,
+          look,
+          isCross: true,
+        }
       : { x: x(fromMs), y, width: Math.max(3, x(toMs) - x(fromMs)), height: barHeight, look, isCross: false };
   });
   const losses = lostAt(world, atMs).map(({ row, fromMs, toMs }) => {
@@ -90,7 +102,7 @@ export function worldShapes(world: World, { atMs: nowMs, untilMs }: Timeline, { 
   const ticks = Array.from({ length: Math.ceil(untilMs / tickIntervalMs) }, (_, i) => {
     return { x: x(i * tickIntervalMs), y: top + 13, text: `${(i * tickIntervalMs) / 1_000} s` };
   });
-  return { names, spans, grounds, calls, losses, lossLabel, ticks, nowX: x(atMs), bottom: top };
+  return { names, spans, backgrounds, calls, losses, lossLabel, ticks, nowX: x(atMs), bottom: top };
 }
 
 function stateLabel(state: State, { x, y, width, height }: Box): Label | null {

@@ -70,10 +70,10 @@ interface DrawingProps {
 }
 
 function Drawing({ shapes, width, height }: DrawingProps): JSX.Element {
-  const { names, spans, grounds, calls, losses, lossLabel, ticks, nowX, bottom } = shapes;
+  const { names, spans, backgrounds, calls, losses, lossLabel, ticks, nowX, bottom } = shapes;
   return (
     <svg width={width} height={height} aria-hidden="true">
-      {grounds.map((ground) => (
+      {backgrounds.map((ground) => (
         <rect key={ground.y} class="rows-ground" {...ground} />
       ))}
       {spans.map(({ state, label, ...box }, i) => (

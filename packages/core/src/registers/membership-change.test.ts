@@ -6,11 +6,11 @@ const SECOND = 1_000 * MS;
 describe('during membership changes, the registers', () => {
   it('keep all data at every level when all initial members are replaced one by one (REG22)', () => {
     const cluster = new RegistersCluster(3);
-    cluster.later(cluster.write(1, 'strong', 'a', 'strong'));
-    cluster.later(cluster.write(2, 'causal', 'b', 'causal'));
-    cluster.later(cluster.write(3, 'eventual', 'c', 'eventual'));
-    cluster.later(cluster.write(3, 'gone', 'd', 'eventual'));
-    cluster.later(cluster.write(1, 'gone', null, 'strong'));
+    cluster.runAndGetOutcome(cluster.write(1, 'strong', 'a', 'strong'));
+    cluster.runAndGetOutcome(cluster.write(2, 'causal', 'b', 'causal'));
+    cluster.runAndGetOutcome(cluster.write(3, 'eventual', 'c', 'eventual'));
+    cluster.runAndGetOutcome(cluster.write(3, 'gone', 'd', 'eventual'));
+    cluster.runAndGetOutcome(cluster.write(1, 'gone', null, 'strong'));
     for (const [oldMember, next] of [
       [1, 4],
       [2, 5],
@@ -25,49 +25,51 @@ describe('during membership changes, the registers', () => {
       expect(cluster.replica(next).status()).toMatchObject({ joined: true });
     }
     for (const level of ['strong', 'causal', 'eventual'] as const) {
-      const results = ['strong', 'causal', 'eventual', 'gone'].map((key) => cluster.later(cluster.read(5, key, level)));
+      const results = ['strong', 'causal', 'eventual', 'gone'].map((key) =>
+        cluster.runAndGetOutcome(cluster.read(5, key, level)),
+      );
       expect(results).toEqual(['a', 'b', 'c', 'absent']);
     }
-    expect(cluster.later(cluster.write(6, 'strong', 'new', 'strong'))).toBe('written at strong');
-    expect(cluster.later(cluster.read(4, 'strong', 'strong'))).toBe('new');
+    expect(cluster.runAndGetOutcome(cluster.write(6, 'strong', 'new', 'strong'))).toBe('written at strong');
+    expect(cluster.runAndGetOutcome(cluster.read(4, 'strong', 'strong'))).toBe('new');
   });
 
   it('grow from a single member, and shrink to a different one (REG22)', () => {
     const cluster = new RegistersCluster(1);
-    cluster.later(cluster.write(1, 'x', 'a', 'strong'));
+    cluster.runAndGetOutcome(cluster.write(1, 'x', 'a', 'strong'));
     cluster.move([1], { learners: [2] });
     cluster.run(SECOND);
     cluster.move([1, 2]);
     cluster.run(SECOND);
-    expect(cluster.later(cluster.read(2, 'x', 'strong'))).toBe('a');
+    expect(cluster.runAndGetOutcome(cluster.read(2, 'x', 'strong'))).toBe('a');
     cluster.move([2]);
     cluster.crash(1);
     cluster.run(SECOND);
-    expect(cluster.later(cluster.read(2, 'x', 'strong'))).toBe('a');
+    expect(cluster.runAndGetOutcome(cluster.read(2, 'x', 'strong'))).toBe('a');
   });
 
   it('reject strong requests at new members until they have fetched all acknowledged writes (REG22, G16)', () => {
     const cluster = new RegistersCluster(3);
     cluster.cut = (from, to) => from === 3 || to === 3;
-    cluster.later(cluster.write(1, 'x', 'a', 'strong'));
+    cluster.runAndGetOutcome(cluster.write(1, 'x', 'a', 'strong'));
     // Only members 1 and 2 have the write, and they are unreachable.
     cluster.cut = (from, to) => from < 3 || to < 3;
     cluster.move([3, 4, 5]);
     cluster.run(5 * SECOND);
-    expect(cluster.later(cluster.read(4, 'x', 'strong'))).toBe('NotApplied: NotJoined');
-    expect(cluster.later(cluster.read(3, 'x', 'strong'))).toBe('NotApplied: NoMajority');
+    expect(cluster.runAndGetOutcome(cluster.read(4, 'x', 'strong'))).toBe('NotApplied: NotJoined');
+    expect(cluster.runAndGetOutcome(cluster.read(3, 'x', 'strong'))).toBe('NotApplied: NoMajority');
     expect(cluster.replica(3).status()).toMatchObject({ joined: false, voting: [] });
   });
 
   it('serve no strong request on a member that does not know that it was removed (REG22, G16)', () => {
     const cluster = new RegistersCluster(3);
-    cluster.later(cluster.write(1, 'x', 'old', 'strong'));
+    cluster.runAndGetOutcome(cluster.write(1, 'x', 'old', 'strong'));
     cluster.move([2, 3, 4]);
     cluster.run(SECOND);
-    expect(cluster.later(cluster.write(4, 'x', 'new', 'strong'))).toBe('written at strong');
-    expect(cluster.later(cluster.read(1, 'x', 'strong'))).toBe('NotApplied: NoMajority');
-    expect(cluster.later(cluster.write(1, 'x', 'late', 'strong'))).toBe('NotApplied: NoMajority');
-    expect(cluster.later(cluster.read(2, 'x', 'strong'))).toBe('new');
+    expect(cluster.runAndGetOutcome(cluster.write(4, 'x', 'new', 'strong'))).toBe('written at strong');
+    expect(cluster.runAndGetOutcome(cluster.read(1, 'x', 'strong'))).toBe('NotApplied: NoMajority');
+    expect(cluster.runAndGetOutcome(cluster.write(1, 'x', 'late', 'strong'))).toBe('NotApplied: NoMajority');
+    expect(cluster.runAndGetOutcome(cluster.read(2, 'x', 'strong'))).toBe('new');
   });
 
   it('finish a strong write that a membership change interrupts (REG22)', () => {
@@ -80,12 +82,12 @@ describe('during membership changes, the registers', () => {
     cluster.move([1, 2, 4]);
     cluster.run(2 * SECOND);
     expect(cluster.told(write)).toBe('written at strong');
-    expect(cluster.later(cluster.read(4, 'x', 'strong'))).toBe('a');
+    expect(cluster.runAndGetOutcome(cluster.read(4, 'x', 'strong'))).toBe('a');
   });
 
   it('remember their members after a restart, also from a saved state (REG22)', () => {
     const cluster = new RegistersCluster(3);
-    cluster.later(cluster.write(1, 'x', 'a', 'strong'));
+    cluster.runAndGetOutcome(cluster.write(1, 'x', 'a', 'strong'));
     cluster.move([2, 3, 4]);
     cluster.run(2 * SECOND);
     for (const id of [2, 3, 4]) {
@@ -95,36 +97,36 @@ describe('during membership changes, the registers', () => {
     }
     cluster.run(2 * SECOND);
     expect(cluster.replica(3).status()).toMatchObject({ joined: true, membership: { epoch: 1, voters: [2, 3, 4] } });
-    expect(cluster.later(cluster.read(4, 'x', 'strong'))).toBe('a');
+    expect(cluster.runAndGetOutcome(cluster.read(4, 'x', 'strong'))).toBe('a');
   });
 
   it('let a learner coordinate strong requests without counting in their quorums (REG22)', () => {
     const cluster = new RegistersCluster(3);
-    cluster.later(cluster.write(1, 'x', 'a', 'strong'));
+    cluster.runAndGetOutcome(cluster.write(1, 'x', 'a', 'strong'));
     cluster.move([1, 2, 3], { learners: [4] });
     cluster.run(2 * SECOND);
-    expect(cluster.later(cluster.read(4, 'x', 'strong'))).toBe('a');
+    expect(cluster.runAndGetOutcome(cluster.read(4, 'x', 'strong'))).toBe('a');
     cluster.crash(1);
     cluster.partition([2], [3, 4]);
-    expect(cluster.later(cluster.write(4, 'x', 'b', 'strong'))).toBe('NotApplied: NoMajority');
-    expect(cluster.later(cluster.read(3, 'x', 'strong'))).toBe('NotApplied: NoMajority');
+    expect(cluster.runAndGetOutcome(cluster.write(4, 'x', 'b', 'strong'))).toBe('NotApplied: NoMajority');
+    expect(cluster.runAndGetOutcome(cluster.read(3, 'x', 'strong'))).toBe('NotApplied: NoMajority');
   });
 
   it('fetch everything again if a member loses its disk during a change (REG8, REG22)', () => {
     const cluster = new RegistersCluster(3);
     cluster.cut = (from, to) => from === 3 || to === 3;
-    cluster.later(cluster.write(1, 'x', 'a', 'strong'));
+    cluster.runAndGetOutcome(cluster.write(1, 'x', 'a', 'strong'));
     cluster.cut = (from, to) => from === 1 || to === 1;
     cluster.wipe(2);
     cluster.move([2, 3, 4]);
     cluster.start(2);
     cluster.run(5 * SECOND);
     // Members 3 and 4 never had the write, and member 2 has lost it.
-    expect(cluster.later(cluster.read(2, 'x', 'strong'))).toBe('NotApplied: NotJoined');
+    expect(cluster.runAndGetOutcome(cluster.read(2, 'x', 'strong'))).toBe('NotApplied: NotJoined');
     cluster.heal();
     cluster.move([1, 2, 3, 4]);
     cluster.run(5 * SECOND);
-    expect(cluster.later(cluster.read(2, 'x', 'strong'))).not.toBe('absent');
+    expect(cluster.runAndGetOutcome(cluster.read(2, 'x', 'strong'))).not.toBe('absent');
   });
 
   it('do not let a wiped member vote after fetching only from the previous epoch’s voters (REG8, REG22)', () => {
@@ -138,15 +140,15 @@ describe('during membership changes, the registers', () => {
     const previousCut = cluster.cut;
     cluster.cut = (from, to, message) =>
       previousCut(from, to, message) || ((to === 2 || to === 3) && isVersion(message.type));
-    expect(cluster.later(cluster.write(4, 'x', 'a', 'strong'))).toBe('written at strong');
+    expect(cluster.runAndGetOutcome(cluster.write(4, 'x', 'a', 'strong'))).toBe('written at strong');
     cluster.wipe(1);
     cluster.cut = (from, to) => from === 4 || to === 4;
     cluster.start(1);
-    cluster.tell(1);
+    cluster.sendMembership(1);
     cluster.run(5 * SECOND);
-    expect(cluster.later(cluster.read(1, 'x', 'strong'))).toBe('NotApplied: NotJoined');
+    expect(cluster.runAndGetOutcome(cluster.read(1, 'x', 'strong'))).toBe('NotApplied: NotJoined');
     cluster.heal();
     cluster.run(5 * SECOND);
-    expect(cluster.later(cluster.read(1, 'x', 'strong'))).toBe('a');
+    expect(cluster.runAndGetOutcome(cluster.read(1, 'x', 'strong'))).toBe('a');
   });
 });

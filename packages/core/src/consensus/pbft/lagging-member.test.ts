@@ -12,35 +12,35 @@ describe('a member that has fallen behind', () => {
     const cluster = new PbftCluster(4, { timing: TIMING, shape: { checkpointEvery: 256, window: 512 } });
     cluster.crash(4);
     for (let n = 1; n <= REQUESTS; n++) {
-      cluster.tell(cluster.request(CLIENT, n, 'x', n));
+      cluster.broadcast(cluster.request(CLIENT, n, 'x', n));
       cluster.run(MS);
     }
     cluster.start(4);
-    cluster.tell(cluster.request(CLIENT + 1, 1, 'x', 0), [4]);
+    cluster.broadcast(cluster.request(CLIENT + 1, 1, 'x', 0), [4]);
     cluster.run(2_000 * MS);
     expect(cluster.status(4)).toMatchObject({ view: 0, active: true, executed: REQUESTS + 1, waiting: 0 });
   });
 
   it('stays in the current view after a pause', () => {
     const cluster = new PbftCluster(4, { timing: TIMING });
-    cluster.cut = involvesMember4;
-    cluster.tell(cluster.request(CLIENT, 1, 'x', 1), [4]);
+    cluster.shouldDrop = involvesMember4;
+    cluster.broadcast(cluster.request(CLIENT, 1, 'x', 1), [4]);
     cluster.crash(4);
     cluster.run(1_000 * MS);
     const paused = cluster.members.get(4);
     if (paused !== undefined) paused.alive = true;
-    cluster.cut = () => false;
+    cluster.shouldDrop = () => false;
     cluster.run(1_000 * MS);
     expect(cluster.status(4)).toMatchObject({ view: 0, active: true, executed: 1 });
   });
 
   it('still learns which primary the others follow after starting a view change alone', () => {
     const cluster = new PbftCluster(4, { timing: TIMING });
-    cluster.cut = involvesMember4;
-    cluster.tell(cluster.request(CLIENT, 1, 'x', 1), [4]);
+    cluster.shouldDrop = involvesMember4;
+    cluster.broadcast(cluster.request(CLIENT, 1, 'x', 1), [4]);
     cluster.run(200 * MS);
     expect(cluster.status(4)).toMatchObject({ active: false, followed: 0 });
-    cluster.cut = () => false;
+    cluster.shouldDrop = () => false;
     cluster.run(200 * MS);
     expect(cluster.status(4)).toMatchObject({ active: false, followed: 1, executed: 1 });
   });

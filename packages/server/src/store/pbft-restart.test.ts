@@ -12,7 +12,8 @@ it('a cluster restarts with its data, and a member that was down gets a state tr
   let running: Member[] = [];
   try {
     const network = new LocalNetwork();
-    const start = (name: string) => startMember({ ...pbftOptions(name), network, dataDirectory: join(directory, name) });
+    const start = (name: string) =>
+      startMember({ ...pbftOptions(name), network, dataDirectory: join(directory, name) });
     const [a, b, c, d] = (await Promise.all(NAMES.map(start))) as [Member, Member, Member, Member];
     running = [a, b, c, d];
     await a.put('first', 'value');

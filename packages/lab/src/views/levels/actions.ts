@@ -48,12 +48,14 @@ export function parsePlan(text: string): Plan {
   const acts = texts.map((each) => parseAction(each, members));
   const areQuorumsValid = [reads, writes].every((size) => size >= 1 && size <= members);
   const isOdd = members % 2 === 1;
-  const isValid = isOdd && members >= MEMBERS.min && members <= MEMBERS.max && areQuorumsValid && acts.length <= ACTIONS_MAX;
+  const isValid =
+    isOdd && members >= MEMBERS.min && members <= MEMBERS.max && areQuorumsValid && acts.length <= ACTIONS_MAX;
   return isValid && acts.every((act) => act !== null) ? { members, reads, writes, acts } : DEFAULT_PLAN;
 }
 
 function parseAction(text: string, members: number): Action | null {
-  const [, delayText = '', actionCode, targetText = '', levelText = ''] = /^(\d{1,8})([cw])(\d)([a-z]*)$/.exec(text) ?? [];
+  const [, delayText = '', actionCode, targetText = '', levelText = ''] =
+    /^(\d{1,8})([cw])(\d)([a-z]*)$/.exec(text) ?? [];
   const [afterUs, target] = [Number(delayText), Number(targetText)];
   if (actionCode === undefined || afterUs > MAX_DELAY_US) return null;
   if (actionCode === 'c') return target < members && levelText === '' ? { type: 'cut', left: target, afterUs } : null;

@@ -94,13 +94,18 @@ export class Applier<Result> extends Archived {
    * Applies a batch of entries, passes each with its result to `onApplied`, and returns their number. It also stops
    * when `isOverBudget` returns true, because the cost of a command is not known in advance.
    */
-  run(persistedMark: Mark, isOverBudget: () => boolean, onApplied: (entry: Entry, result: Result | null) => void): number {
+  run(
+    persistedMark: Mark,
+    isOverBudget: () => boolean,
+    onApplied: (entry: Entry, result: Result | null) => void,
+  ): number {
     let appliedCount = 0;
     let remainingBytes = MAX_BYTES_PER_ITERATION;
     this.hasMore = false;
     for (const { entry, after } of this.#queued) {
       if (after > persistedMark || !this.#mayApply()) break;
-      this.hasMore = remainingBytes <= 0 || (appliedCount > 0 && isOverBudget()) || this.#machine.prepare?.(entry) === false;
+      this.hasMore =
+        remainingBytes <= 0 || (appliedCount > 0 && isOverBudget()) || this.#machine.prepare?.(entry) === false;
       if (this.hasMore) break;
       assert(entry.index === this.#machine.appliedIndex() + 1, 'entries are applied in order, without a gap');
       onApplied(entry, this.#machine.apply(entry));

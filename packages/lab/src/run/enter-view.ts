@@ -14,5 +14,5 @@ export function enterView(run: RunStore, view: string, addressSetup: Setup): voi
     if (!isShown || !isDare)
       run.begin(addressSetup.variant === 'dare' ? addressSetup : { ...DARE_SETUP, seed: addressSetup.seed });
   } else if (!isShown || (view === 'cluster' && isDare)) run.begin(addressSetup);
-  else if (view === 'cluster') run.dropFuture();
+  else if (view === 'cluster') run.discardFutureChanges();
 }

@@ -95,7 +95,9 @@ export type ResponseOf<Command> = Command extends { readonly answer: infer Value
 
 /** Executes the benchmark's commands in a client's process, which exits with the benchmark. */
 export function serveCommands<CommandMap>(
-  handlers: { [Type in keyof CommandMap]: (request: RequestOf<CommandMap[Type]>) => Promise<ResponseOf<CommandMap[Type]>> },
+  handlers: {
+    [Type in keyof CommandMap]: (request: RequestOf<CommandMap[Type]>) => Promise<ResponseOf<CommandMap[Type]>>;
+  },
 ): void {
   process.on('disconnect', () => process.exit());
   process.on('message', ([type, request]: [keyof CommandMap, never]) => {

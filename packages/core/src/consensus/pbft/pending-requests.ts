@@ -57,7 +57,7 @@ export class PendingRequests extends Archived {
   }
 
   /** Removes the client's pending request if its timestamp is at most `timestamp`. Returns that request, or null. */
-  settle(client: number, timestamp: number): Readonly<PendingRequest> | null {
+  removeExecuted(client: number, timestamp: number): Readonly<PendingRequest> | null {
     const pending = this.#requests.get(client);
     if (pending === undefined || pending.request.timestamp > timestamp) return null;
     this.#requests.delete(client);
@@ -65,7 +65,7 @@ export class PendingRequests extends Archived {
   }
 
   /** Returns the next batch to propose. A request is proposed at most once per view. */
-  take(view: number, max: number): Request[] {
+  takeBatch(view: number, max: number): Request[] {
     const batch: Request[] = [];
     let bytes = 0;
     for (const pending of this.#requests.values()) {
@@ -84,7 +84,7 @@ export class PendingRequests extends Archived {
   }
 
   /** Restarts the waiting time of all requests for a new primary. */
-  restart(nowUs: number): void {
+  restartTimers(nowUs: number): void {
     for (const pending of this.#requests.values()) pending.sinceUs = nowUs;
   }
 

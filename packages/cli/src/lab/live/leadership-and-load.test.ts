@@ -88,13 +88,13 @@ test('measures load, slow requests and round trips between two readings', () => 
   expect(load.now).toBeNull();
   read(5_000, 200, 50, 3);
   expect(load.now).toMatchObject({ writesPerSecond: 61.2, readsPerSecond: 61.2 });
-  expect(load.slowness).toMatchObject([{ atMs: 0, slow: 12 }]);
+  expect(load.latencySamples).toMatchObject([{ atMs: 0, slow: 12 }]);
   expect(load.roundTripMs('a', 'b')).toBe(0.5);
   expect(load.roundTripMs('b', 'a')).toBeNull();
   // A restart resets the counters.
   read(10_000, 5, 0, 0);
   expect(load.now).toMatchObject({ writesPerSecond: 2 });
-  expect(load.slowness).toMatchObject([{ atMs: 0, slow: 12 }]);
+  expect(load.latencySamples).toMatchObject([{ atMs: 0, slow: 12 }]);
 });
 
 test('estimates quantiles within a bucket', () => {

@@ -23,11 +23,11 @@ beforeEach(() => {
 afterEach(closeMembers);
 
 /** Starts a process that waits to be added. */
-async function startJoiner(id: number): Promise<{ member: Member; peerPort: number; again: () => Promise<Member> }> {
+async function startJoiner(id: number): Promise<{ member: Member; peerPort: number; restart: () => Promise<Member> }> {
   const [peerPort, clientPort] = [await freePort(), await freePort()];
   const self = { name: `m${id}`, id, peerHost: '127.0.0.1', peerPort, clientHost: '127.0.0.1', clientPort };
-  const again = (): Promise<Member> => startRegistersMember(directory, [self], self.name, { join: true });
-  return { member: await again(), peerPort, again };
+  const restart = (): Promise<Member> => startRegistersMember(directory, [self], self.name, { join: true });
+  return { member: await restart(), peerPort, restart };
 }
 
 async function readStrong(member: Member, key: string): Promise<string | null> {
@@ -82,7 +82,7 @@ it('registers follow the members of the cluster, and keep what was written at ev
   // A member that joined later finds its registers again after a restart.
   await four.member.close({ handOver: false });
   await five.member.registers.write('strong', 'newer', { level: 'strong' });
-  const again = await four.again();
+  const again = await four.restart();
   await waitForRegisterMembers(again, ['m3', 'm4', 'm5']);
   expect(await readStrong(again, 'strong')).toBe('newer');
 }, 240_000);

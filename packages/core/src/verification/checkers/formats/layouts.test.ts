@@ -75,17 +75,23 @@ const oneOf = <Value>(choices: Readonly<Record<string, Value>>): fc.Arbitrary<st
 
 test('a history parses the same in any layout, line ending and encoding (F1)', () => {
   fc.assert(
-    fc.property(HISTORY, oneOf(LAYOUTS), oneOf(WHITESPACE_VARIANTS), oneOf(ENCODINGS), (events, layout, variant, encoding) => {
-      const text = (WHITESPACE_VARIANTS[variant] as (text: string) => string)(
-        (LAYOUTS[layout] as (events: readonly Event[]) => string)(events),
-      );
-      const parsedHistory = readHistory((ENCODINGS[encoding] as (text: string) => Uint8Array | string)(text));
-      const expected = events.map((event, index) => ({ ...event, index, time: index }));
-      expect(parsedHistory.events.map(({ process, type, f, key }) => [process, type, f, key])).toEqual(
-        expected.map(({ process, type, f, key }) => [process, type, f, key]),
-      );
-      expect(checkLinearizable(parsedHistory.events).result).toBe(checkLinearizable(expected).result);
-    }),
+    fc.property(
+      HISTORY,
+      oneOf(LAYOUTS),
+      oneOf(WHITESPACE_VARIANTS),
+      oneOf(ENCODINGS),
+      (events, layout, variant, encoding) => {
+        const text = (WHITESPACE_VARIANTS[variant] as (text: string) => string)(
+          (LAYOUTS[layout] as (events: readonly Event[]) => string)(events),
+        );
+        const parsedHistory = readHistory((ENCODINGS[encoding] as (text: string) => Uint8Array | string)(text));
+        const expected = events.map((event, index) => ({ ...event, index, time: index }));
+        expect(parsedHistory.events.map(({ process, type, f, key }) => [process, type, f, key])).toEqual(
+          expected.map(({ process, type, f, key }) => [process, type, f, key]),
+        );
+        expect(checkLinearizable(parsedHistory.events).result).toBe(checkLinearizable(expected).result);
+      },
+    ),
     { numRuns: 400 },
   );
 });

@@ -38,7 +38,7 @@ export class SlowPrimaryDetector extends Archived {
   }
 
   /** Resets the detector for a new primary. */
-  restart(): void {
+  reset(): void {
     this.#lateAtUs = [];
     this.#slow = false;
   }

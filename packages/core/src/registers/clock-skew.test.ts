@@ -19,7 +19,7 @@ describe('a member whose wall clock differs too much from the others', () => {
     ['behind', -60_000],
   ])('creates no tags from a clock that is %s, and reports the skew (REG10, G10)', (state, jumpMs) => {
     const cluster = new RegistersCluster(3);
-    cluster.later(cluster.write(1, 'x', 'before', 'eventual'));
+    cluster.runAndGetOutcome(cluster.write(1, 'x', 'before', 'eventual'));
     cluster.member(1).wallMs += jumpMs;
     for (const level of WEAKER_LEVELS)
       expect(cluster.told(cluster.write(1, 'x', level, level)), level).toBe('NotApplied: ClockDrift');
@@ -32,9 +32,9 @@ describe('a member whose wall clock differs too much from the others', () => {
     cluster.member(1).wallMs += 60_000;
     cluster.partition([3], [1, 2]);
     const write = cluster.write(2, 'x', 'a', 'strong');
-    expect(cluster.later(write)).toBe('written at strong');
+    expect(cluster.runAndGetOutcome(write)).toBe('written at strong');
     for (const level of ['weak', 'eventual', 'causal', 'strong'] as const) {
-      expect(cluster.later(cluster.read(1, 'x', level)), level).toBe('a');
+      expect(cluster.runAndGetOutcome(cluster.read(1, 'x', level)), level).toBe('a');
     }
     expect(aheadMs(cluster, write, 2)).toBeLessThanOrEqual(0);
   });
@@ -42,15 +42,15 @@ describe('a member whose wall clock differs too much from the others', () => {
   it('can still make strong writes, with tags derived from those of a majority (REG10, G14)', () => {
     const cluster = new RegistersCluster(3);
     const before = cluster.write(2, 'x', 'a', 'strong');
-    cluster.later(before);
+    cluster.runAndGetOutcome(before);
     cluster.member(1).wallMs += 60_000;
     const write = cluster.write(1, 'x', 'b', 'strong');
-    expect(cluster.later(write)).toBe('written at strong');
+    expect(cluster.runAndGetOutcome(write)).toBe('written at strong');
     const [first, second] = [cluster.answers.get(before), cluster.answers.get(write)];
     if (first?.type !== 'written' || second?.type !== 'written') throw new Error('both were written');
     const { physicalMs, logical } = first.tag.time;
     expect(second.tag.time).toEqual({ physicalMs, logical: logical + 1 });
-    expect(cluster.later(cluster.read(3, 'x', 'strong'))).toBe('b');
+    expect(cluster.runAndGetOutcome(cluster.read(3, 'x', 'strong'))).toBe('b');
   });
 
   it('creates tags again as soon as its clock is correct, even if it can reach nobody (REG10)', () => {
@@ -58,12 +58,12 @@ describe('a member whose wall clock differs too much from the others', () => {
     cluster.member(1).wallMs += 60_000;
     cluster.run(5 * SECOND);
     // Messages that arrive meanwhile do not move its clock.
-    cluster.later(cluster.write(2, 'x', 'a', 'eventual'), SECOND);
+    cluster.runAndGetOutcome(cluster.write(2, 'x', 'a', 'eventual'), SECOND);
     cluster.partition([1], [2, 3]);
     expect(cluster.replica(1).status().clock).toBe('ahead');
     cluster.member(1).wallMs -= 60_000;
     const write = cluster.write(1, 'x', 'b', 'eventual');
-    expect(cluster.later(write)).toBe('written at eventual');
+    expect(cluster.runAndGetOutcome(write)).toBe('written at eventual');
     expect(Math.abs(aheadMs(cluster, write, 2) ?? Number.NaN)).toBeLessThan(1_000);
     expect(cluster.replica(1).status().clock).toBe('trusted');
   });
@@ -74,14 +74,14 @@ describe('a member whose wall clock differs too much from the others', () => {
     cluster.member(1).wallMs += 3_600_000;
     cluster.partition([1], [2, 3]);
     cluster.start(1);
-    expect(cluster.later(cluster.write(1, 'x', 'a', 'eventual'))).toBe('written at eventual');
+    expect(cluster.runAndGetOutcome(cluster.write(1, 'x', 'a', 'eventual'))).toBe('written at eventual');
     cluster.heal();
     cluster.run(2 * SECOND);
     expect(cluster.told(cluster.write(1, 'y', 'b', 'eventual'))).toBe('NotApplied: ClockDrift');
     cluster.member(1).wallMs -= 3_600_000;
     cluster.run(2 * SECOND);
     const write = cluster.write(1, 'y', 'b', 'eventual');
-    expect(cluster.later(write)).toBe('written at eventual');
+    expect(cluster.runAndGetOutcome(write)).toBe('written at eventual');
     expect(Math.abs(aheadMs(cluster, write, 2) ?? Number.NaN)).toBeLessThan(1_000);
   });
 
@@ -89,7 +89,7 @@ describe('a member whose wall clock differs too much from the others', () => {
     const twoMembers = new RegistersCluster(2);
     twoMembers.member(1).wallMs += 60_000;
     twoMembers.run(2 * SECOND);
-    expect(twoMembers.later(twoMembers.write(1, 'x', 'a', 'eventual'))).toBe('written at eventual');
+    expect(twoMembers.runAndGetOutcome(twoMembers.write(1, 'x', 'a', 'eventual'))).toBe('written at eventual');
   });
 
   it('behaves the same after it was saved and loaded (REG10)', () => {
@@ -99,17 +99,17 @@ describe('a member whose wall clock differs too much from the others', () => {
     expect(cluster.told(cluster.write(1, 'x', 'a', 'eventual'))).toBe('NotApplied: ClockDrift');
     cluster.member(1).wallMs -= 60_000;
     cluster.reload(1);
-    expect(cluster.later(cluster.write(1, 'x', 'a', 'eventual'))).toBe('written at eventual');
+    expect(cluster.runAndGetOutcome(cluster.write(1, 'x', 'a', 'eventual'))).toBe('written at eventual');
   });
 });
 
 describe('the comparison of wall clocks', () => {
   it('ignores learners, whose clocks may be wrong (REG10)', () => {
     const clockSkew = new ClockSkewMonitor({ majority: 2, maxDriftMs: 500 });
-    clockSkew.follow([1, 2, 3], 2);
+    clockSkew.setVoters([1, 2, 3], 2);
     const now = { monotonicUs: 1_000, wallMs: 1_000_000 };
     for (const [peer, aheadMs] of Object.entries({ 2: 0, 3: 0, 4: 60_000, 5: 60_000 })) {
-      clockSkew.onAsked(Number(peer), now);
+      clockSkew.onRequestSent(Number(peer), now);
       clockSkew.onAnswered(Number(peer), now.wallMs, now.wallMs + aheadMs, now);
     }
     expect(clockSkew.stateAt(now)).toBe('trusted');
@@ -119,8 +119,8 @@ describe('the comparison of wall clocks', () => {
     const clockSkew = new ClockSkewMonitor({ majority: 2, maxDriftMs: 500 });
     const timeAt = (ms: number) => ({ monotonicUs: ms * 1_000, wallMs: 1_000_000 + ms });
     for (const peer of [2, 3]) {
-      clockSkew.onAsked(peer, timeAt(0));
-      clockSkew.onAsked(peer, timeAt(30_000));
+      clockSkew.onRequestSent(peer, timeAt(0));
+      clockSkew.onRequestSent(peer, timeAt(30_000));
       clockSkew.onAnswered(peer, timeAt(0).wallMs, timeAt(1).wallMs, timeAt(30_001));
     }
     expect(clockSkew.stateAt(timeAt(30_001))).toBe('trusted');
@@ -138,7 +138,7 @@ describe('the comparison of wall clocks', () => {
         const timeAt = (ms: number) => ({ monotonicUs: ms * 1_000, wallMs: 1_000_000 + ms });
         let nowMs = 0;
         for (const [peer, { thereMs: outboundMs, backMs, skewMs }] of exchanges.entries()) {
-          clockSkew.onAsked(peer, timeAt(nowMs));
+          clockSkew.onRequestSent(peer, timeAt(nowMs));
           const askedMs = timeAt(nowMs).wallMs;
           const peerWallMs = timeAt(nowMs + outboundMs).wallMs + skewMs;
           nowMs += outboundMs + backMs;

@@ -11,7 +11,8 @@ export interface Calibration {
 
 /** Returns how much longer an eventual write takes than a weak one, at the 10th and 90th percentile, in milliseconds. */
 export function estimateDiskMs({ weakWrites, eventualWrites }: Calibration): [number, number] {
-  const differenceAt = (fraction: number): number => Math.max(0.01, quantile(eventualWrites, fraction) - quantile(weakWrites, fraction));
+  const differenceAt = (fraction: number): number =>
+    Math.max(0.01, quantile(eventualWrites, fraction) - quantile(weakWrites, fraction));
   const [low, high] = [differenceAt(0.1), differenceAt(0.9)];
   return low <= high ? [low, high] : [high, low];
 }
