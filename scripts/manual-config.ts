@@ -1,5 +1,5 @@
 /** The configuration of VitePress. `scripts/manual.ts` writes a file that calls `configOf`, and VitePress runs that file. */
-import { anchorOf } from '@polder/test-support/markdown';
+import { toAnchor } from '@polder/test-support/markdown';
 
 export interface Site {
   /** The public URL of the lab (Polder's web app). The manual is served from `manual/` below it. */
@@ -55,7 +55,7 @@ export function configOf({ home, repository, version, titles }: Site): object {
     sitemap: { hostname: `${home}manual/` },
     // The pages are written for GitHub, so use its anchor format and treat braces as plain text.
     markdown: {
-      anchor: { slugify: anchorOf },
+      anchor: { slugify: toAnchor },
       attrs: { disable: true },
       config({ renderer, utils }: Markdown) {
         const escapeText = (text = '') => utils.escapeHtml(text).replaceAll('{', '&#123;');

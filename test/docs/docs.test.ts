@@ -4,7 +4,14 @@
  */
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { anchorsOf, brokenRows, codeOf, lostTags, tableOf, wordsIn } from '@polder/test-support/markdown';
+import {
+  brokenRows,
+  countWords,
+  extractCode,
+  findUnescapedTags,
+  formatTable,
+  listAnchors,
+} from '@polder/test-support/markdown';
 import { documentationPages, root, text, walk } from '@polder/test-support/tree';
 import { describe, expect, test } from 'vitest';
 
@@ -19,7 +26,7 @@ const GENERATED = [
 
 describe.each(pages)('%s', (path) => {
   const page = text(path);
-  const code = codeOf(page);
+  const code = extractCode(page);
 
   test('names files that exist', () => {
     const mentioned = code.flatMap(
@@ -32,19 +39,19 @@ describe.each(pages)('%s', (path) => {
     const links = [...page.matchAll(/\]\(([^)\s:]*)#([^)\s]+)\)/g)];
     const broken = links.filter(([, file = '', anchor = '']) => {
       const target = file === '' ? path : join(dirname(path), file);
-      return target.endsWith('.md') && !anchorsOf(text(target)).includes(anchor);
+      return target.endsWith('.md') && !listAnchors(text(target)).includes(anchor);
     });
     expect(broken.map(([link]) => link)).toEqual([]);
   });
 });
 
 test.each(pages.filter((path) => !GENERATED.includes(path)))('%s has at most 4,000 words', (path) => {
-  expect(wordsIn(text(path))).toBeLessThanOrEqual(4000);
+  expect(countWords(text(path))).toBeLessThanOrEqual(4000);
 });
 
 test('the README has at most 800 words, and links to every page of the manual', () => {
   const readme = text('README.md');
-  expect(wordsIn(readme)).toBeLessThanOrEqual(800);
+  expect(countWords(readme)).toBeLessThanOrEqual(800);
   expect(pages.filter((path) => path.startsWith('docs/') && !readme.includes(`](${path}`))).toEqual([]);
 });
 
@@ -61,14 +68,14 @@ describe('Markdown on GitHub', () => {
 
   test('loses no words in angle brackets (if it does, write it as code)', () => {
     const page = 'From <key>, `<end>`, \\<file> or Map<K>, if a < b > c: <https://example.org><br>\n```\n<x>\n```\n';
-    expect(lostTags(page)).toEqual(['<key>', '<K>']);
-    expect(findInAllPages(lostTags)).toEqual([]);
+    expect(findUnescapedTags(page)).toEqual(['<key>', '<K>']);
+    expect(findInAllPages(findUnescapedTags)).toEqual([]);
   });
 
   test('generated tables escape pipes and angle brackets', () => {
-    const table = tableOf(['a', 'b'], [['`x | <y>`', '<key> | z'], ['short']]);
+    const table = formatTable(['a', 'b'], [['`x | <y>`', '<key> | z'], ['short']]);
     expect(table).toContain('| `x \\| <y>` | \\<key> \\| z |');
-    expect([...brokenRows(table), ...lostTags(table)]).toEqual([]);
+    expect([...brokenRows(table), ...findUnescapedTags(table)]).toEqual([]);
   });
 });
 

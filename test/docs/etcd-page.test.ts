@@ -1,6 +1,6 @@
 /** Generates docs/ETCD.md from test/etcd/notes.ts: npm run commands. */
 import { startMember } from '@polder/server';
-import { tableOf } from '@polder/test-support/markdown';
+import { formatTable } from '@polder/test-support/markdown';
 import { expect, test } from 'vitest';
 import { FIELDS, FLAGS, type Note, RPCS } from '../etcd/notes.ts';
 import { EXPECTED_FAILURES } from '../etcd/results.ts';
@@ -13,7 +13,7 @@ function differences(head: string, notes: readonly Note[], prefix = ''): string 
       names.replace(/\S+/g, `\`${prefix}$&\``).replaceAll(' ', ', '),
       verdict === 'absent' ? `Absent. ${note}`.trim() : note,
     ]);
-  return tableOf([head, 'in Polder'], rows);
+  return formatTable([head, 'in Polder'], rows);
 }
 
 async function reportedVersion(): Promise<string> {
@@ -71,7 +71,7 @@ test('test/etcd/README.md is up to date (if not, run: npm run commands)', async 
 \`node test/etcd/run.ts\` runs the end-to-end tests of etcd 3.4 against Polder. It needs Linux, root, and Debian's packages \`golang-go\`,
 \`golang-etcd-server-dev\` and \`etcd-client\`. These tests do not pass:
 
-${tableOf(['tests', 'reason'], failures)}
+${formatTable(['tests', 'reason'], failures)}
 
 All others pass, if the machine is fast enough for their time limits. On a busy one, \`CtlV3Lock\`, \`CtlV3Elect\`,
 \`CtlV3AuthFromKeyPerm\` and \`CtlV3AuthCertCNWithWithConcurrentOperation\` may fail; the last two also did with etcd.

@@ -2,7 +2,7 @@
 import { cpSync, existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
-import { withoutBlocks, wordsIn } from '@polder/test-support/markdown';
+import { countWords, withoutBlocks } from '@polder/test-support/markdown';
 import { root, text } from '@polder/test-support/tree';
 import { expect, test } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
@@ -58,7 +58,7 @@ test('no two services of Compose build the same tag', () => {
 });
 
 test('the changelog of a version has at most 500 words', () => {
-  for (const section of text('CHANGELOG.md').split('\n## ')) expect(wordsIn(section)).toBeLessThanOrEqual(500);
+  for (const section of text('CHANGELOG.md').split('\n## ')) expect(countWords(section)).toBeLessThanOrEqual(500);
 });
 
 test('every package is published, after its dependencies', () => {

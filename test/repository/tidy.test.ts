@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import { dirname, join, posix } from 'node:path';
-import { names, root, text, titles, walk } from '@polder/test-support/tree';
+import { mentionsId, root, text, titles, walk } from '@polder/test-support/tree';
 import { describe, expect, test } from 'vitest';
 
 const tree = walk();
@@ -110,7 +110,7 @@ describe('the SPECs', () => {
       'a SPEC has numbered invariants, each on a line that opens with **X1** or | X1 |',
     ).toBeGreaterThan(0);
     const orphans = invariants.filter(
-      ({ line, id }) => !line.includes('awaits') && !allTitles.some((title) => names(title, id ?? '')),
+      ({ line, id }) => !line.includes('awaits') && !allTitles.some((title) => mentionsId(title, id ?? '')),
     );
     expect(orphans.map(({ id }) => id)).toEqual([]);
   });

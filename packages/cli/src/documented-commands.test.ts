@@ -1,5 +1,5 @@
 /** Every `polder …` in the documentation names a command and flags that exist. */
-import { codeOf } from '@polder/test-support/markdown';
+import { extractCode } from '@polder/test-support/markdown';
 import { documentationPages, text } from '@polder/test-support/tree';
 import { Command } from 'commander';
 import { beforeAll, expect, test } from 'vitest';
@@ -39,5 +39,5 @@ function findUnknownWord(words: readonly string[]): string | undefined {
 }
 
 test.each(documentationPages())('%s shows commands and flags that exist', (path) => {
-  expect(codeOf(text(path)).flatMap(findInvocations).map(findUnknownWord).filter(Boolean)).toEqual([]);
+  expect(extractCode(text(path)).flatMap(findInvocations).map(findUnknownWord).filter(Boolean)).toEqual([]);
 });

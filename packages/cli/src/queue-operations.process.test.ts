@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { ClientError, connect, type Queue } from '@polder/client';
 import { etcdProgram, hasEtcd } from '@polder/test-support/etcd-process';
-import { codeOf } from '@polder/test-support/markdown';
+import { extractCode } from '@polder/test-support/markdown';
 import { POLDER, polderProgram } from '@polder/test-support/polder-process';
 import { ProcessCluster, type ServerProgram } from '@polder/test-support/process-cluster';
 import { text } from '@polder/test-support/tree';
@@ -16,7 +16,7 @@ const [, section = ''] = text('docs/QUEUE-OPERATIONS.md').split('\n## When the s
 
 /** Returns the section's command that begins with `start`. */
 function findCommand(start: string): string {
-  const command = codeOf(section).find((line) => line.trim().startsWith(start));
+  const command = extractCode(section).find((line) => line.trim().startsWith(start));
   if (command === undefined) throw new Error(`The page has no command that begins with "${start}".`);
   return command.trim();
 }

@@ -4,7 +4,7 @@
  */
 import type { RaftTiming } from '@polder/core';
 import { MAX_REQUEST_BYTES, MAX_TXN_OPS } from '@polder/core/kv';
-import { tableOf } from '@polder/test-support/markdown';
+import { formatTable } from '@polder/test-support/markdown';
 import { Command, type Option } from 'commander';
 import { expect, test } from 'vitest';
 import { FLAGS } from '../../../../test/etcd/notes.ts';
@@ -194,7 +194,7 @@ test('docs/CONFIGURATION.md is up to date (if not, run: npm run commands)', asyn
   const head = ['flag<br>variable<br>field', 'meaning', 'default', 'all the same?', 'in etcd'];
   const sections = Object.entries(SECTIONS).map(([heading, notes]) => {
     const rows = Object.entries(notes).map(([field, note]) => buildRow(field, note));
-    return `### ${heading}\n\n${tableOf(head, rows)}`;
+    return `### ${heading}\n\n${formatTable(head, rows)}`;
   });
   const timing = Object.entries(TIMING).map(([field, cells]) => [`\`${field}\``, ...cells]);
   const page = `# Configuration
@@ -222,7 +222,7 @@ ${sections.join('\n\n')}
 
 The fields of \`timing\` are in microseconds.
 
-${tableOf(['field', 'meaning', 'default'], timing)}
+${formatTable(['field', 'meaning', 'default'], timing)}
 
 ## Members in several regions
 

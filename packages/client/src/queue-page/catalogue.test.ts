@@ -1,4 +1,4 @@
-import { Scene } from '@polder/test-support/contracts/world';
+import { ContractContext } from '@polder/test-support/contracts/world';
 import { expect, onTestFinished, test } from 'vitest';
 import { put } from '../store/operations.ts';
 import type { Store } from '../store/types.ts';
@@ -6,7 +6,7 @@ import { virtualWorld } from '../testing/worlds.ts';
 import { queueMetrics } from './index.ts';
 
 async function createStore(names: readonly string[]): Promise<Store> {
-  const scene = new Scene(await virtualWorld());
+  const scene = new ContractContext(await virtualWorld());
   onTestFinished(() => scene.close());
   const store = await scene.open();
   await Promise.all(names.map((name) => store.queue(name).add(1)));

@@ -1,19 +1,19 @@
 import { openStoreWithClockBehind } from '@polder/test-support/contracts/management-contract';
-import { addressIn, press, servers, textOf } from '@polder/test-support/contracts/page-contract';
+import { findTarget, press, useServers, visibleText } from '@polder/test-support/contracts/page-contract';
 import { work } from '@polder/test-support/contracts/queue-contract';
-import { type Scene, testsOn } from '@polder/test-support/contracts/world';
+import { type ContractContext, createTestFunction } from '@polder/test-support/contracts/world';
 import { expect } from 'vitest';
 import type { Store } from '../store/types.ts';
 import { createMemberWorld } from '../testing/worlds.ts';
 import { queuePage } from './index.ts';
 
 const HOUR_MS = 3_600_000;
-const serve = servers();
-const test = testsOn(createMemberWorld);
+const serve = useServers();
+const test = createTestFunction(createMemberWorld);
 const allowAll = { allow: () => true };
 
 /** Adds jobs to the queue `mail`, and dead-letters them with a failure time of `agoMs` ago. */
-async function addFailedJobs(context: Scene, ids: readonly string[], agoMs = 0): Promise<Store> {
+async function addFailedJobs(context: ContractContext, ids: readonly string[], agoMs = 0): Promise<Store> {
   const store = await openStoreWithClockBehind(context, agoMs);
   const queue = store.queue('mail');
   const total = (await queue.failed()).length + ids.length;
@@ -29,11 +29,11 @@ test('retries the failed jobs of all pages, and returns to the first page', asyn
     Array.from({ length: 120 }, (_, index) => `job ${index}`),
   );
   const send = await serve(queuePage(store, allowAll));
-  const secondPage = await send(addressIn(await send('?queue=mail&list=failed'), 'Next page'));
-  const resultText = textOf(await press(send, secondPage, 'Retry all failed jobs'));
+  const secondPage = await send(findTarget(await send('?queue=mail&list=failed'), 'Next page'));
+  const resultText = visibleText(await press(send, secondPage, 'Retry all failed jobs'));
   expect(resultText).toMatch(/120 Waiting 0 Running 0 Failed Requeued 120 failed jobs\. .* No job has failed/);
   expect(resultText).not.toContain('Retry all');
-  expect(textOf(await press(send, secondPage, 'Retry all failed jobs'))).toContain('Nothing changed');
+  expect(visibleText(await press(send, secondPage, 'Retry all failed jobs'))).toContain('Nothing changed');
 });
 
 test('shows when jobs failed, expires the old ones, and discards the rest', async (context) => {
@@ -43,13 +43,15 @@ test('shows when jobs failed, expires the old ones, and discards the rest', asyn
   await store.put('queues/mail/failed/legacy', '{"value":1,"error":"no"}');
   const send = await serve(queuePage(store, allowAll));
   const page = await send('?queue=mail&list=failed');
-  expect(textOf(page)).toMatch(
+  expect(visibleText(page)).toMatch(
     /ahead failed 0 s ago.* legacy failed Error.* old failed 8 days ago, at [\d-]{10} [\d:]{8} UTC.* recent failed 3 h ago/,
   );
-  expect(textOf(await press(send, page, 'Older than 30 days'))).toContain('Nothing changed');
-  expect(textOf(await press(send, page, 'Older than 1 day'))).toContain('Discarded 1 failed job.');
+  expect(visibleText(await press(send, page, 'Older than 30 days'))).toContain('Nothing changed');
+  expect(visibleText(await press(send, page, 'Older than 1 day'))).toContain('Discarded 1 failed job.');
   expect((await store.queue('mail').failed()).map(({ id }) => id)).toEqual(['ahead', 'legacy', 'recent']);
-  expect(textOf(await press(send, page, 'Discard all failed jobs'))).toContain('0 Failed Discarded 3 failed jobs.');
+  expect(visibleText(await press(send, page, 'Discard all failed jobs'))).toContain(
+    '0 Failed Discarded 3 failed jobs.',
+  );
 });
 
 test('discards nothing without a valid age, or for a read-only visitor', async (context) => {
@@ -69,12 +71,12 @@ test('finds a job by its id, and follows it through retry and cancellation', asy
   const store = await addFailedJobs(context, ['a/1', 'a/2']);
   await store.queue('mail').add(1, { id: 'later', after: '210m', key: 'ann' });
   const send = await serve(queuePage(store, allowAll));
-  expect(textOf(await send('?queue=mail&job=later'))).toContain('later due in 3 h · key ann');
+  expect(visibleText(await send('?queue=mail&job=later'))).toContain('later due in 3 h · key ann');
   const failed = await send('?queue=mail&job=a%2F2');
-  expect(textOf(failed)).toMatch(/Find a\/2 failed .* 1 attempt .* Caused by: Error: no such user/);
+  expect(visibleText(failed)).toMatch(/Find a\/2 failed .* 1 attempt .* Caused by: Error: no such user/);
   const waiting = await press(send, failed, 'Retry');
-  expect(textOf(waiting)).toContain('a/2 has waited');
-  expect(textOf(await press(send, waiting, 'Cancel this job'))).toMatch(
+  expect(visibleText(waiting)).toContain('a/2 has waited');
+  expect(visibleText(await press(send, waiting, 'Cancel this job'))).toMatch(
     /is cancelled.* No waiting, running or failed job/,
   );
 });
@@ -85,7 +87,7 @@ test('shows how long a job has run, in the list and by its id', async (context) 
   const send = await serve(queuePage(store, allowAll));
   const texts: string[] = [];
   const captureViews = async (): Promise<void> => {
-    for (const query of ['list=running', 'job=slow']) texts.push(textOf(await send(`?queue=mail&${query}`)));
+    for (const query of ['list=running', 'job=slow']) texts.push(visibleText(await send(`?queue=mail&${query}`)));
   };
   await work(context, store, captureViews, () => texts.length === 2);
   expect(texts).toEqual(Array(2).fill(expect.stringContaining('slow running for 3 h · attempt 1')));

@@ -1,5 +1,5 @@
-import { FROM_PAGE, pageContract, press, servers, textOf } from '@polder/test-support/contracts/page-contract';
-import { Scene } from '@polder/test-support/contracts/world';
+import { FROM_PAGE, pageContract, press, useServers, visibleText } from '@polder/test-support/contracts/page-contract';
+import { ContractContext } from '@polder/test-support/contracts/world';
 import express from 'express';
 import fastify from 'fastify';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
@@ -10,13 +10,13 @@ import { type QueuePageOptions, queuePage } from './index.ts';
 
 pageContract('a member in this process', createMemberWorld);
 
-const serve = servers();
+const serve = useServers();
 const allow = (): boolean => true;
-let scene: Scene;
+let scene: ContractContext;
 let store: Store;
 
 beforeAll(async () => {
-  scene = new Scene(await createMemberWorld());
+  scene = new ContractContext(await createMemberWorld());
   store = await scene.open();
   await store.queue('mail').add('a private letter');
 });
@@ -74,7 +74,7 @@ describe('authorization', () => {
   test('queues missing from the option queues are neither shown nor changed', async () => {
     const options = { allow, queues: ['video'] };
     const send = await serve(queuePage(store, options));
-    expect(textOf(await send(''))).toMatch(/Workers video 0 0 0 – 0 $/);
+    expect(visibleText(await send(''))).toMatch(/Workers video 0 0 0 – 0 $/);
     expect((await send('?queue=mail')).status).toBe(404);
     expect(await pause(options, FROM_PAGE)).toEqual([404, false]);
   });
@@ -113,7 +113,7 @@ describe('cross-site requests', () => {
   test('blocks DNS rebinding and framing', async () => {
     const send = await serve(queuePage(store, options));
     const rebound = await send('?queue=mail', 'GET', { host: 'other.example' });
-    expect([rebound.status, textOf(rebound)]).toEqual([403, expect.stringContaining('the option hosts')]);
+    expect([rebound.status, visibleText(rebound)]).toEqual([403, expect.stringContaining('the option hosts')]);
     expect((await send('')).headers['content-security-policy']).toContain("frame-ancestors 'none'");
   });
 });
@@ -135,7 +135,7 @@ test('escapes strings from jobs and from the URL', async () => {
   ]) {
     const page = await send(query);
     expect(page.body).not.toContain('<mark');
-    expect(textOf(page)).toContain(text);
+    expect(visibleText(page)).toContain(text);
   }
 });
 
@@ -145,8 +145,8 @@ test('works when mounted at a path in Express, behind its body parsers', async (
   for (const path of ['/admin/jobs', '/admin/jobs/']) {
     const send = await serve(app, path);
     const paused = await press(send, await send('?queue=mail'), 'Pause');
-    expect(textOf(paused)).toContain('Paused');
-    expect(textOf(await press(send, paused, 'Resume'))).not.toContain('Paused');
+    expect(visibleText(paused)).toContain('Paused');
+    expect(visibleText(await press(send, paused, 'Resume'))).not.toContain('Paused');
   }
 });
 
@@ -168,7 +168,7 @@ test('reports why the store does not respond, and that a change may have been ap
   const lost = () => Promise.reject(new ClientError('Timeout', 'unknown', 'No member answered.'));
   const send = await serve(queuePage({ ...store, put: lost }, { allow }));
   const page = await send('?queue=mail&do=pause', 'POST');
-  expect([page.status, textOf(page)]).toEqual([
+  expect([page.status, visibleText(page)]).toEqual([
     503,
     expect.stringContaining('No member answered. The change may have'),
   ]);

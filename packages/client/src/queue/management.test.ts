@@ -2,7 +2,7 @@
  * Tests that need virtual time, unlike the management contract tests: rate limits, and random calls checked against a
  * model.
  */
-import { Scene } from '@polder/test-support/contracts/world';
+import { ContractContext } from '@polder/test-support/contracts/world';
 import fc from 'fast-check';
 import { expect, onTestFinished, test } from 'vitest';
 import type { Job, JobEnd, Queue } from '../store/types.ts';
@@ -19,7 +19,7 @@ test.each([
 ])(
   'a rate limit holds in every window, and throughput stays close to it: %j',
   async ({ limit, perMs, workers, concurrency, keys, jobMs }) => {
-    const scene = new Scene(await virtualWorld());
+    const scene = new ContractContext(await virtualWorld());
     onTestFinished(() => scene.close());
     const { clock } = scene.world;
     const WINDOWS = 6;
@@ -50,7 +50,7 @@ test.each([
 );
 
 test('a cancelled job that ignores its signal is not reported as done', async () => {
-  const scene = new Scene(await virtualWorld());
+  const scene = new ContractContext(await virtualWorld());
   onTestFinished(() => scene.close());
   const queue = (await scene.unackedCount()).queue('mail');
   await queue.add(1);
@@ -90,10 +90,10 @@ interface ModelJob {
 /** A reference model. It applies each step both to a real queue and to a map with at most one job per id. */
 class Model {
   readonly jobs = new Map<string, ModelJob>();
-  readonly #scene: Scene;
+  readonly #scene: ContractContext;
   readonly #queue: Queue<number>;
 
-  constructor(scene: Scene, queue: Queue<number>) {
+  constructor(scene: ContractContext, queue: Queue<number>) {
     this.#scene = scene;
     this.#queue = queue;
   }
@@ -164,7 +164,7 @@ class Model {
 
 test('Q11, Q12: after random calls, a queue agrees with a model, and leaves no residue', async () => {
   const property = fc.asyncProperty(fc.array(STEP, { minLength: 1, maxLength: 40, size: 'max' }), async (steps) => {
-    const scene = new Scene(await virtualWorld());
+    const scene = new ContractContext(await virtualWorld());
     try {
       const store = await scene.unackedCount();
       const queue = store.queue<number>('mail');
@@ -187,7 +187,7 @@ test('Q11, Q12: after random calls, a queue agrees with a model, and leaves no r
 });
 
 test('after the period of a rate limit is shortened, permits of the old period no longer count', async () => {
-  const scene = new Scene(await virtualWorld());
+  const scene = new ContractContext(await virtualWorld());
   onTestFinished(() => scene.close());
   const store = await scene.unackedCount();
   await store.queue('mail').addAll(['a', 'b', 'c'].map((value) => ({ value })));
@@ -204,7 +204,7 @@ test('after the period of a rate limit is shortened, permits of the old period n
 });
 
 test('a waiting worker gets the permits that another worker returns unused', async () => {
-  const scene = new Scene(await virtualWorld());
+  const scene = new ContractContext(await virtualWorld());
   onTestFinished(() => scene.close());
   const store = await scene.unackedCount();
   const queue = store.queue('mail', { rateLimit: { limit: 5, per: '1h' } });

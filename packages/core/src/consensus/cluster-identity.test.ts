@@ -28,7 +28,7 @@ interface StartOptions {
 
 /** The replica under test: member 1 of a three-member cluster, running either protocol. */
 interface Subject {
-  readonly bench: { pass(us: number): unknown; persisted(): unknown; status(): ReplicaStatus };
+  readonly bench: { advanceClock(us: number): unknown; persisted(): unknown; status(): ReplicaStatus };
   readonly effects: Effects;
   /** Delivers a leader's message with entries from the start of the log. */
   receiveFromLeader(from: number, term: number, entries: readonly Entry[], cluster?: number): Effects;
@@ -150,7 +150,7 @@ describe.each([
     for (const waiting of [subject, startBlank(new Map(records))]) {
       expect(effectsOfType(waiting.effects, 'waits')).toHaveLength(1);
       const before = waiting.effects.length;
-      for (let i = 0; i < 50; i++) waiting.bench.pass(HEARTBEAT_US);
+      for (let i = 0; i < 50; i++) waiting.bench.advanceClock(HEARTBEAT_US);
       waiting.bench.persisted();
       expect(effectsOfType(waiting.effects.slice(before), 'send'), 'it asks nobody').toEqual([]);
       expect(waiting.bench.status()).toMatchObject({ role: 'follower', term: 0, configuration: { members: [] } });
@@ -166,7 +166,7 @@ describe.each([
     expect(late.receive(2, { ...notAMember, directory: 999 }, 7)).toEqual([]);
     const subject = startMember(8);
     expect(effectsOfType(subject.receive(2, notAMember, 7), 'waits')).toEqual([]);
-    subject.bench.pass(ELECTION_US);
+    subject.bench.advanceClock(ELECTION_US);
     expect(subject.bench.status().role).not.toBe('follower');
   });
 

@@ -1,9 +1,9 @@
 /** Exhaustively checks the retry policy against a small reference model, for short sequences of outcomes. */
 import { expect, test } from 'vitest';
 import {
-  genericError,
   refusedError,
   resetError,
+  someError,
   status,
   VirtualPlatform,
   watch,
@@ -15,7 +15,7 @@ const OUTCOMES = {
   ok: () => 'fine',
   refused: () => Promise.reject(refusedError()),
   broken: () => Promise.reject(resetError()),
-  failed: () => Promise.reject(genericError()),
+  failed: () => Promise.reject(someError()),
   client: () => Promise.reject(status(400)),
   bug: () => Promise.reject(new TypeError('bug')),
 } as const;

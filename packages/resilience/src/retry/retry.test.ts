@@ -6,20 +6,14 @@ import { breaker } from '../breaker/breaker.ts';
 import { bulkhead } from '../bulkhead/bulkhead.ts';
 import { pipeline } from '../pipeline/pipeline.ts';
 import { Runtime } from '../runtime/runtime.ts';
-import {
-  genericError,
-  refusedError,
-  resetError,
-  status,
-  VirtualPlatform,
-  watch,
-} from '../testing/support.test-support.ts';
+import {  someError, refusedError, resetError, status, VirtualPlatform, watch, } from ';
+
 import { timeout } from '../timeout/timeout.ts';
 import { type RetryOptions, retry } from './retry.ts';
 import { backoffMs, type Growth, type Jitter, retryBudget } from './retry-core.ts';
 
 /** Runs work that always throws `error()`. Returns the time of each attempt, and the state of the call. */
-async function runFailingWork(error: () => unknown, options: RetryOptions = {}, forMs = 1_000_000) {
+async function runFailing(error: () => unknown, options: RetryOptions = {}, forMs = 1_000_000) {
   const clock = new VirtualPlatform();
   const times: number[] = [];
   const call = watch(
@@ -34,7 +28,7 @@ async function runFailingWork(error: () => unknown, options: RetryOptions = {}, 
 
 describe('a retry policy', () => {
   test('retries with exponential backoff, then throws the last error', async () => {
-    const { times, call } = await runFailingWork(genericError, { maxRetries: 3, baseDelay: '1s', maxDelay: '60s' });
+    const { times, call } = await runFailing(someError, { maxRetries: 3, baseDelay: '1s', maxDelay: '60s' });
     expect(times).toEqual([0, 1_000, 3_000, 7_000]);
     expect(call).toMatchObject({ state: 'failed', error: { message: 'the backend failed' } });
   });
@@ -44,7 +38,7 @@ describe('a retry policy', () => {
     let calls = 0;
     const call = watch(
       retry({ runtime: clock.runtime }).run(() => {
-        if (++calls < 3) throw genericError();
+        if (++calls < 3) throw someError();
         return calls;
       }),
     );
@@ -87,7 +81,7 @@ describe('a retry policy', () => {
 
   test('passes the attempt, the delay and the outcome to onRetry', async () => {
     const seen: unknown[] = [];
-    await runFailingWork(refusedError, { maxRetries: 2, baseDelay: 10, onRetry: (event) => void seen.push(event) });
+    await runFailing(refusedError, { maxRetries: 2, baseDelay: 10, onRetry: (event) => void seen.push(event) });
     const outcome = { ok: false, error: expect.objectContaining({ code: 'ECONNREFUSED' }) };
     expect(seen).toEqual([
       { attempt: 1, delayMs: 10, outcome },
@@ -97,14 +91,14 @@ describe('a retry policy', () => {
 });
 
 test('every call is retried, even if the work throws the same error object each time', async () => {
-  const unavailable = genericError();
-  for (let call = 0; call < 3; call++) expect((await runFailingWork(() => unavailable)).times).toHaveLength(4);
+  const unavailable = someError();
+  for (let call = 0; call < 3; call++) expect((await runFailing(() => unavailable)).times).toHaveLength(4);
 });
 
 test('nested policies give up on a shared error object together, in every call', async () => {
   const clock = new VirtualPlatform();
   const { runtime } = clock;
-  const unavailable = genericError();
+  const unavailable = someError();
   const [outer, inner] = [retry({ runtime, budget: null }), retry({ runtime, budget: null })];
   const both = pipeline('both', retry({ runtime, budget: null }), retry({ runtime, budget: null }));
   let calls = 0;
@@ -128,7 +122,7 @@ test('an inner retry policy resets its count when the outer policy retries the c
   const clock = new VirtualPlatform();
   const { runtime } = clock;
   const users = pipeline('users', retry({ runtime, on: isTransient }), retry({ runtime, maxRetries: 1 }));
-  const results = [genericError, () => 503, genericError, () => 200];
+  const results = [someError, () => 503, someError, () => 200];
   const call = watch(
     users.run(() => {
       const result = results.shift()?.();
@@ -174,9 +168,9 @@ describe('a response that is discarded before a retry releases its connection', 
     const released: string[] = [];
     const once = { maxRetries: 1, idempotent: true };
     const body = { ...webBody(released), cancel: () => Promise.reject(new TypeError('locked')) };
-    await runFailingWork(() => Object.assign(status(503), { response: { body: webBody(released) } }), once);
+    await runFailing(() => Object.assign(status(503), { response: { body: webBody(released) } }), once);
     expect(released).toEqual(['cancelled']);
-    const { times } = await runFailingWork(() => Object.assign(status(503), { response: { body } }), once);
+    const { times } = await runFailing(() => Object.assign(status(503), { response: { body } }), once);
     expect(times).toHaveLength(2);
   });
 });
@@ -198,14 +192,14 @@ describe('P16, S13: which failures are retried', () => {
     ['an abort', () => new DOMException('aborted', 'AbortError')],
     ['a client error', () => status(404)],
   ])('P16: does not retry %s', async (_, error) => {
-    expect((await runFailingWork(error)).times).toEqual([0]);
+    expect((await runFailing(error)).times).toEqual([0]);
   });
 
   test('P16: does not retry a call rejected by an open circuit', async () => {
     const clock = new VirtualPlatform();
     const { runtime } = clock;
     const guard = breaker({ consecutiveFailures: 1, runtime });
-    await guard.tryRun(() => Promise.reject(genericError()));
+    await guard.tryRun(() => Promise.reject(someError()));
     let retries = 0;
     const users = pipeline('users', retry({ runtime, onRetry: () => retries++ }), guard);
     expect(await users.tryRun(() => 1)).toMatchObject({ ok: false, error: { code: 'CIRCUIT_OPEN' } });
@@ -219,8 +213,8 @@ describe('P16, S13: which failures are retried', () => {
     ['a timeout of fetch', () => new DOMException('timeout', 'TimeoutError')],
     ['a fetch that lost its connection', () => Object.assign(new TypeError('fetch failed'), { cause: resetError() })],
   ])('P16: retries %s only for idempotent work, because the outcome is unknown', async (_, error) => {
-    expect((await runFailingWork(error)).times).toHaveLength(1);
-    expect((await runFailingWork(error, { idempotent: true })).times).toHaveLength(4);
+    expect((await runFailing(error)).times).toHaveLength(1);
+    expect((await runFailing(error, { idempotent: true })).times).toHaveLength(4);
   });
 
   test.each([
@@ -235,7 +229,7 @@ describe('P16, S13: which failures are retried', () => {
     const counts = async (options?: RetryOptions) =>
       Promise.all(
         ['GET', 'HEAD', 'POST', 'DELETE'].map(
-          async (method) => (await runFailingWork(() => error(method), options)).times.length,
+          async (method) => (await runFailing(() => error(method), options)).times.length,
         ),
       );
     expect(await counts()).toEqual([4, 4, 1, 1]);
@@ -265,7 +259,7 @@ describe('P16, S13: which failures are retried', () => {
     ['a transaction that lost against another one', () => Object.assign(new Error('deadlock'), { code: '40P01' })],
     ['a fetch that never connected', () => Object.assign(new TypeError('fetch failed'), { cause: refusedError() })],
   ])('retries %s, because the work was certainly not executed', async (_, error) => {
-    expect((await runFailingWork(error)).times).toHaveLength(4);
+    expect((await runFailing(error)).times).toHaveLength(4);
   });
 
   test('retries a rejection by a full inner bulkhead, because nothing was executed', async () => {
@@ -321,7 +315,7 @@ describe('P17, S13: the retry budget', () => {
   });
 
   test('P17: an exhausted budget throws BUDGET_EXHAUSTED with the failure as its cause', async () => {
-    const { call } = await runFailingWork(refusedError, { budget: retryBudget({ burst: 1, ratio: 0 }) });
+    const { call } = await runFailing(refusedError, { budget: retryBudget({ burst: 1, ratio: 0 }) });
     expect(call.error).toMatchObject({ code: 'BUDGET_EXHAUSTED', cause: { code: 'ECONNREFUSED' } });
   });
 
@@ -363,15 +357,15 @@ describe('P17, S13: the retry budget', () => {
     const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
     try {
       const error = () => Object.assign(new Error('HTTP 503'), fields);
-      expect((await runFailingWork(error, { idempotent: true })).times).toHaveLength(1);
-      expect((await runFailingWork(error, { idempotent: true })).times).toHaveLength(1);
+      expect((await runFailing(error, { idempotent: true })).times).toHaveLength(1);
+      expect((await runFailing(error, { idempotent: true })).times).toHaveLength(1);
       expect(warn.mock.calls).toEqual([
         [
           expect.stringContaining(`${client} made 3 requests`),
           expect.objectContaining({ code: 'POLDER_CLIENT_RETRIES' }),
         ],
       ]);
-      expect((await runFailingWork(error, { idempotent: true, nested: true })).times).toHaveLength(4);
+      expect((await runFailing(error, { idempotent: true, nested: true })).times).toHaveLength(4);
     } finally {
       warn.mockRestore();
     }
@@ -454,26 +448,26 @@ describe('P17, S13: the retry budget', () => {
 });
 
 describe('P18: Retry-After', () => {
-  const errorWithRetryAfter = (seconds: string) => () =>
+  const retryAfterError = (seconds: string) => () =>
     Object.assign(new Error('HTTP 503'), { status: 503, headers: new Headers({ 'retry-after': seconds }) });
 
   test('P18: sets the minimum delay', async () => {
-    const { times } = await runFailingWork(errorWithRetryAfter('7'), { maxRetries: 1, baseDelay: '1s' });
+    const { times } = await runFailing(retryAfterError('7'), { maxRetries: 1, baseDelay: '1s' });
     expect(times).toEqual([0, 7_000]);
   });
 
   test('P18: is honored when the error is wrapped as a cause', async () => {
-    const wrapped = () => new Error('no user', { cause: errorWithRetryAfter('7')() });
-    expect((await runFailingWork(wrapped, { maxRetries: 1 })).times).toEqual([0, 7_000]);
+    const wrapped = () => new Error('no user', { cause: retryAfterError('7')() });
+    expect((await runFailing(wrapped, { maxRetries: 1 })).times).toEqual([0, 7_000]);
   });
 
   test('P18: does not shorten a longer backoff', async () => {
-    const { times } = await runFailingWork(errorWithRetryAfter('1'), { maxRetries: 1, baseDelay: '5s' });
+    const { times } = await runFailing(retryAfterError('1'), { maxRetries: 1, baseDelay: '5s' });
     expect(times).toEqual([0, 5_000]);
   });
 
   test('P18: is capped by maxRetryAfter', async () => {
-    const { times } = await runFailingWork(errorWithRetryAfter('86400'), {
+    const { times } = await runFailing(retryAfterError('86400'), {
       maxRetries: 1,
       baseDelay: '1s',
       maxRetryAfter: '10s',
@@ -489,7 +483,7 @@ describe('P18: Retry-After', () => {
           headers: { 'retry-after': 'Tue, 01 Mar 2033 00:00:04 GMT', date: 'Mon, 28 Feb 2033 23:59:57 GMT' },
         },
       });
-    const { times } = await runFailingWork(dated, { maxRetries: 1, baseDelay: '1s' });
+    const { times } = await runFailing(dated, { maxRetries: 1, baseDelay: '1s' });
     expect(times).toEqual([0, 7_000]);
   });
 
@@ -521,7 +515,7 @@ describe('P18: Retry-After', () => {
   });
 
   test('P18: gives up immediately instead of sleeping past its deadline or an outer timeout', async () => {
-    const ownDeadline = await runFailingWork(refusedError, { deadline: '3s', baseDelay: '1s', maxRetries: 10 }, 1_000);
+    const ownDeadline = await runFailing(refusedError, { deadline: '3s', baseDelay: '1s', maxRetries: 10 }, 1_000);
     expect(ownDeadline.times).toEqual([0, 1_000]);
     expect(ownDeadline.call.state).toBe('failed');
 

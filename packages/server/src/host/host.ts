@@ -238,14 +238,9 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   #newEventLog(): MemberEventLog | null {
     const { consensus, eventLog, self, logger } = this.options;
     if (eventLog === undefined) return null;
-    const findName = (id: number): string => this.clusterMembers.byId(id)?.name ?? `member ${id}`;
-    const logOptions = {
-      member: self.name,
-      protocol: protocolOf(consensus),
-      nameOf: findName,
-      status: () => this.status(),
-    };
-    return new MemberEventLog({ ...eventLog, ...logOptions, logger });
+    const nameOf = (id: number): string => this.clusterMembers.byId(id)?.name ?? `member ${id}`;
+    const source = { member: self.name, protocol: protocolOf(consensus), nameOf, status: () => this.status() };
+    return new MemberEventLog({ ...eventLog, ...source, logger });
   }
 
   #newQuorumMonitor(): QuorumMonitor {

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { closeMembers, startTrackedMember, track } from '@polder/test-support/in-process-cluster';
-import { untilKnown } from '@polder/test-support/waiting';
+import { retryOnUnknownOutcome } from '@polder/test-support/waiting';
 import { afterEach, describe, expect, test } from 'vitest';
 import { type Member } from '../embed/member/member.ts';
 import { type Replicated, startReplicated } from '../embed/state-machine/replicated.ts';
@@ -15,7 +15,7 @@ const TIMING = { electionTimeoutUs: 200_000, heartbeatUs: 20_000 };
 afterEach(closeMembers);
 
 function it(title: string, body: () => Promise<void>): void {
-  test(title, () => untilKnown(body, closeMembers));
+  test(title, () => retryOnUnknownOutcome(body, closeMembers));
 }
 
 function startTestMember(network: LocalNetwork, id: number, joins: boolean, name = `m${id}`): Promise<Member> {

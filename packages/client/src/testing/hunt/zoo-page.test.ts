@@ -11,8 +11,8 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { BUGS } from '@polder/core/simulation';
-import { tableOf } from '@polder/test-support/markdown';
-import { names, root, text, titles, walk } from '@polder/test-support/tree';
+import { formatTable } from '@polder/test-support/markdown';
+import { mentionsId, root, text, titles, walk } from '@polder/test-support/tree';
 import { expect, test } from 'vitest';
 import { PITFALLS } from '../../../../../test/repository/pitfalls.ts';
 import { RECIPE_BUGS } from './bugs.ts';
@@ -75,7 +75,7 @@ test('each family’s rules are numbered consecutively, and bugs refer only to e
 test.each(PITFALLS)('each rule of $title appears in a test title', ({ testedIn, rules }) => {
   const files = walk().filter((path) => path.endsWith('.test.ts') && testedIn.some((at) => path.startsWith(`${at}/`)));
   const all = files.flatMap((path) => titles(text(path)));
-  expect(Object.keys(rules).filter((id) => !all.some((title) => names(title, id)))).toEqual([]);
+  expect(Object.keys(rules).filter((id) => !all.some((title) => mentionsId(title, id)))).toEqual([]);
 });
 
 test(`${PAGE} has every rule and every injected bug (if not, run: npm run commands)`, async () => {
@@ -131,7 +131,7 @@ Each rule is followed by the bugs that break it. For each rule there is a test w
 "zoo rule R1". *Seeds* is how many were tried, from seed 1 (${MEASURED}); other seeds give other numbers. \`npm run commands\` generates this
 page from [the rules](../../../../../../test/repository/pitfalls.ts) and the bugs.
 
-${tableOf(['id', 'the rule, or what the broken code does', 'caught by', 'seeds', 'broken guarantee'], buildRows())}
+${formatTable(['id', 'the rule, or what the broken code does', 'caught by', 'seeds', 'broken guarantee'], buildRows())}
 `;
   await expect(page).toMatchFileSnapshot(join(root, PAGE));
 });

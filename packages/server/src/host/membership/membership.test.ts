@@ -20,7 +20,7 @@ import { utf8 } from '@polder/core';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { closeMembers, STABLE_TIMING, startTrackedMember } from '@polder/test-support/in-process-cluster';
 import { freePort } from '@polder/test-support/ports';
-import { untilKnown } from '@polder/test-support/waiting';
+import { retryOnUnknownOutcome } from '@polder/test-support/waiting';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { type Member } from '../../embed/member/member.ts';
 import type { NumberedMember } from './cluster-members.ts';
@@ -43,7 +43,7 @@ beforeEach(setUp);
 afterEach(tearDown);
 
 function it(title: string, body: () => Promise<void>): void {
-  test(title, () => untilKnown(body, () => tearDown().then(setUp)));
+  test(title, () => retryOnUnknownOutcome(body, () => tearDown().then(setUp)));
 }
 
 async function allocateAddresses(id: number, name = `m${id}`): Promise<NumberedMember> {

@@ -116,7 +116,7 @@ interface ClusterOptions {
 
 /** Starts a cluster and waits until it serves clients. For leaderless protocols, the client uses member 1. */
 function startCluster(contestant: Contestant, members: number, options: ClusterOptions) {
-  const { latency, paceUs = 0, meter = new Meter(), diskUs, requireLeaderOne: requireLeaderOne = false } = options;
+  const { latency, paceUs = 0, meter = new Meter(), diskUs, requireLeaderOne = false } = options;
   const diskSpeed = diskUs === undefined ? {} : { diskSpeed: { minLatencyUs: diskUs, maxLatencyUs: diskUs } };
   for (let seed = 1; seed <= MAX_SEEDS; seed++) {
     const protocol = meter.wrap(contestant.protocol(members));

@@ -253,9 +253,7 @@ export class Run<Types extends ProtocolTypes> {
     return this.#options.record === true || this.#trace !== null;
   }
 
-  /**
-   * Whether the run replays a complete trace. Progress is not required then, because clients send no further requests.
-   */
+  /** Whether the run replays a complete trace. Progress is not required then, because no more requests are sent. */
   get #isComplete(): boolean {
     return this.#trace?.complete === true;
   }
@@ -292,9 +290,9 @@ export class Run<Types extends ProtocolTypes> {
     const next = nextStage(this.#state.course, this.#spec.eventually.length);
     if (this.#isComplete) return next;
     // Members that have just recovered may have dropped requests, so they are probed once more.
-    if (this.#state.course.stage === 'answering' && this.#findUnanswered(0) !== null)
-      return { stage: 'probing', owed: 0 };
-    const isLast = this.#state.course.stage === 'settling' && next.stage === 'over';
+    const current = this.#state.course.stage;
+    if (current === 'answering' && this.#findUnanswered(0) !== null) return { stage: 'probing', owed: 0 };
+    const isLast = current === 'settling' && next.stage === 'over';
     return isLast && this.#injectAfterwards() ? { stage: 'probing', owed: 0 } : next;
   }
 
