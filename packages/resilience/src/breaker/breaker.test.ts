@@ -9,8 +9,7 @@ import { retry } from '../retry/retry.ts';
 import { retryBudget } from '../retry/retry-core.ts';
 import type { Runtime } from '../runtime/runtime.ts';
 import { prometheusText } from '../telemetry/prometheus.ts';
-import {  Deferred, someError, refusedError, status, VirtualPlatform, watch, } from ';
-
+import { anError, Deferred, refusedError, status, VirtualPlatform, watch } from '../testing/support.test-support.ts';
 import { timeout } from '../timeout/timeout.ts';
 import { type BreakerOptions, breaker } from './breaker.ts';
 import type { BreakerChange, BreakerSnapshot } from './breaker-core.ts';
@@ -19,7 +18,7 @@ function setUp(options: BreakerOptions) {
   const clock = new VirtualPlatform();
   const guard = breaker({ runtime: clock.runtime, jitter: 0, openFor: '10s', ...options });
   const succeed = () => guard.tryRun(() => 'ok');
-  const fail = (error: unknown = someError()) => guard.tryRun(() => Promise.reject(error));
+  const fail = (error: unknown = anError()) => guard.tryRun(() => Promise.reject(error));
   return { clock, guard, succeed, fail };
 }
 
@@ -198,14 +197,14 @@ describe('an open breaker', () => {
     const [lateGood, lateBad] = [new Deferred<number>(), new Deferred<number>()];
     watch(guard.run(() => lateGood.promise));
     watch(guard.run(() => lateBad.promise));
-    await guard.tryRun(() => Promise.reject(someError()));
+    await guard.tryRun(() => Promise.reject(anError()));
     lateGood.resolve(1);
     await clock.settle();
     expect(guard.state.state).toBe('open');
     await clock.advance(10_000);
     await succeed();
     expect(guard.state.state).toBe('closed');
-    lateBad.reject(someError());
+    lateBad.reject(anError());
     await clock.settle();
     expect(guard.state).toMatchObject({ state: 'closed', failures: 0 });
   });
@@ -228,7 +227,7 @@ describe('an open breaker', () => {
   test('initially stays open for 5 s by default, or for maxOpenFor if that is less', async () => {
     const firstOpenMs = async (options: Pick<BreakerOptions, 'maxOpenFor'>): Promise<number> => {
       const guard = breaker({ consecutiveFailures: 1, jitter: 0, runtime: new VirtualPlatform().runtime, ...options });
-      await guard.tryRun(() => Promise.reject(someError()));
+      await guard.tryRun(() => Promise.reject(anError()));
       return guard.state.retryAfterMs;
     };
     expect([
@@ -246,7 +245,7 @@ describe('an open breaker', () => {
       for (; clock.now() < ms; clock.advanceSynchronously(200)) succeeded = (await guard.tryRun(work)).ok;
       return succeeded;
     };
-    expect(await callUntil(900_000, () => Promise.reject(someError()))).toBe(false);
+    expect(await callUntil(900_000, () => Promise.reject(anError()))).toBe(false);
     expect(await callUntil(960_000, () => 1)).toBe(true);
   });
 
@@ -255,7 +254,7 @@ describe('an open breaker', () => {
     const fleet = Array.from({ length: 100 }, () =>
       breaker({ consecutiveFailures: 1, openFor: '10s', runtime: clock.runtime }),
     );
-    for (const each of fleet) await each.tryRun(() => Promise.reject(someError()));
+    for (const each of fleet) await each.tryRun(() => Promise.reject(anError()));
     const after = fleet.map((each) => each.state.retryAfterMs);
     expect(Math.min(...after)).toBeGreaterThanOrEqual(10_000);
     expect(Math.max(...after)).toBeLessThan(12_000);
@@ -328,7 +327,7 @@ describe('a half-open breaker', () => {
   test('closes even if a probe takes longer than the open time', async () => {
     const clock = new VirtualPlatform();
     const guard = breaker({ consecutiveFailures: 1, jitter: 0, runtime: clock.runtime });
-    await guard.tryRun(() => Promise.reject(someError()));
+    await guard.tryRun(() => Promise.reject(anError()));
     await clock.advance(5_000);
     watch(guard.run(() => new Promise((resolve) => void clock.schedule(20_000, () => resolve(1)))));
     await clock.advance(20_000);
@@ -381,7 +380,7 @@ describe('a half-open breaker', () => {
     await clock.advance(1);
     const second = new Deferred<number>();
     watch(guard.run(() => second.promise));
-    hung.reject(someError());
+    hung.reject(anError());
     await clock.settle();
     expect(guard.state.state).toBe('half-open');
     second.resolve(1);
@@ -412,7 +411,7 @@ describe('a half-open breaker', () => {
   test.each([
     ['"not found"', status(404), {}],
     ['"too many requests"', status(429), {}],
-    ['an error that `on` does not count', someError(), { on: () => false }],
+    ['an error that `on` does not count', anError(), { on: () => false }],
   ])('closes when the target answers with %s', async (_, answer, options) => {
     const { guard, clock } = setUp({ consecutiveFailures: 1, ...options });
     guard.hydrate({ version: 1, state: 'open', openings: 1, remainingMs: 10_000, consecutive: 0 });
@@ -431,7 +430,7 @@ describe('a half-open breaker', () => {
 
   test('a slow probe fails if the slow option is set', async () => {
     const { clock, guard } = setUp({ failureRate: 1, slow: { after: '1s', rate: 1 }, minimumCalls: 1 });
-    await guard.tryRun(() => Promise.reject(someError()));
+    await guard.tryRun(() => Promise.reject(anError()));
     await clock.advance(10_000);
     watch(guard.run(() => new Promise((resolve) => void clock.schedule(1_000, () => resolve(1)))));
     await clock.advance(1_000);
@@ -565,7 +564,7 @@ describe('a breaker whose target is seldom called', () => {
     for (let minute = 0; minute < 50; minute++) {
       await guard.tryRun(() => {
         calls++;
-        if (fault === 'fails') throw someError();
+        if (fault === 'fails') throw anError();
         clock.advanceSynchronously(2_000);
       });
       await clock.advance(60_000);

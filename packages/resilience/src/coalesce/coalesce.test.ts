@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { pipeline } from '../pipeline/pipeline.ts';
 import { retry } from '../retry/retry.ts';
-import { Deferred, refusedError, someError, VirtualPlatform, watch } from '../testing/support.test-support.ts';
+import { anError, Deferred, refusedError, VirtualPlatform, watch } from '../testing/support.test-support.ts';
 import { coalesce } from './coalesce.ts';
 
 function setUp() {
@@ -37,7 +37,7 @@ describe('coalescing', () => {
     const { clock, shared, works, work } = setUp();
     const calls = [1, 2].map(() => watch(shared.run(work, { key: 'a' })));
     await clock.settle();
-    works[0]?.reject(someError());
+    works[0]?.reject(anError());
     await clock.settle();
     expect(calls.map((call) => call.state)).toEqual(['failed', 'failed']);
   });

@@ -4,7 +4,7 @@ import type { Outcome } from '../base/outcome.ts';
 import { breaker } from '../breaker/breaker.ts';
 import { pipeline } from '../pipeline/pipeline.ts';
 import type { Runtime } from '../runtime/runtime.ts';
-import { Deferred, someError, status, VirtualPlatform, watch } from '../testing/support.test-support.ts';
+import { anError, Deferred, status, VirtualPlatform, watch } from '../testing/support.test-support.ts';
 import { timeout } from '../timeout/timeout.ts';
 import { fallback } from './fallback.ts';
 import { staleCache } from './stale-cache.ts';
@@ -13,12 +13,12 @@ describe('a fallback', () => {
   test('returns a substitute, marked as degraded', async () => {
     const { runtime } = new VirtualPlatform();
     const users = fallback(() => 'anonymous', { runtime });
-    expect(await users.tryRun(() => Promise.reject(someError()))).toEqual({
+    expect(await users.tryRun(() => Promise.reject(anError()))).toEqual({
       ok: true,
       value: 'anonymous',
       degraded: 'fallback',
     });
-    expect(await users.run(() => Promise.reject(someError()))).toBe('anonymous');
+    expect(await users.run(() => Promise.reject(anError()))).toBe('anonymous');
     expect(await users.tryRun(() => 'ann')).toEqual({ ok: true, value: 'ann' });
     expect(users.inspect()).toEqual({ used: 2 });
   });
@@ -26,7 +26,7 @@ describe('a fallback', () => {
   test('may be async, and may fail', async () => {
     const { runtime } = new VirtualPlatform();
     const slow = fallback(async (outcome) => (outcome.ok ? 'never' : 'later'), { runtime });
-    expect(await slow.tryRun(() => Promise.reject(someError()))).toMatchObject({
+    expect(await slow.tryRun(() => Promise.reject(anError()))).toMatchObject({
       value: 'later',
       degraded: 'fallback',
     });
@@ -34,7 +34,7 @@ describe('a fallback', () => {
       'broken',
       fallback(() => Promise.reject(new Error('no copy either')), { runtime }),
     );
-    await expect(broken.run(() => Promise.reject(someError()))).rejects.toThrow('no copy either');
+    await expect(broken.run(() => Promise.reject(anError()))).rejects.toThrow('no copy either');
     expect(broken.counters()).toMatchObject({ failed: 1, degraded: 0 });
     const thrown = fallback(
       () => {
@@ -42,7 +42,7 @@ describe('a fallback', () => {
       },
       { runtime },
     );
-    expect(await thrown.tryRun(() => Promise.reject(someError()))).toMatchObject({ ok: false });
+    expect(await thrown.tryRun(() => Promise.reject(anError()))).toMatchObject({ ok: false });
   });
 
   test('takes over from an open breaker and from a timeout', async () => {
@@ -69,7 +69,7 @@ describe('a fallback', () => {
     const users = fallback(() => 'late', { runtime: clock.runtime });
     const call = watch(users.run(() => new Promise(() => {}), { signal: controller.signal }));
     await clock.settle();
-    controller.abort(someError());
+    controller.abort(anError());
     await clock.settle();
     expect(call.state).toBe('failed');
   });
@@ -79,7 +79,7 @@ describe('a fallback', () => {
     const controller = new AbortController();
     const copy = new Deferred<string>();
     const users = fallback(() => copy.promise, { runtime: clock.runtime });
-    const call = watch(users.run(() => Promise.reject(someError()), { signal: controller.signal }));
+    const call = watch(users.run(() => Promise.reject(anError()), { signal: controller.signal }));
     await clock.settle();
     expect(call.state).toBe('pending');
     controller.abort(new Error('left'));
@@ -131,12 +131,12 @@ describe('a stale cache', () => {
     const { runtime } = new VirtualPlatform();
     const users = staleCache({ runtime });
     expect(await users.tryRun(() => 'ann', { key: 'a' })).toEqual({ ok: true, value: 'ann' });
-    expect(await users.tryRun(() => Promise.reject(someError()), { key: 'a' })).toEqual({
+    expect(await users.tryRun(() => Promise.reject(anError()), { key: 'a' })).toEqual({
       ok: true,
       value: 'ann',
       degraded: 'stale',
     });
-    expect(await users.tryRun(() => Promise.reject(someError()), { key: 'b' })).toMatchObject({ ok: false });
+    expect(await users.tryRun(() => Promise.reject(anError()), { key: 'b' })).toMatchObject({ ok: false });
   });
 
   test('does not return a result older than maxAge', async () => {
@@ -144,16 +144,16 @@ describe('a stale cache', () => {
     const users = staleCache({ runtime: clock.runtime, maxAge: '1m' });
     await users.run(() => 'ann', { key: 'a' });
     await clock.advance(60_000);
-    expect(await users.tryRun(() => Promise.reject(someError()), { key: 'a' })).toMatchObject({ ok: true });
+    expect(await users.tryRun(() => Promise.reject(anError()), { key: 'a' })).toMatchObject({ ok: true });
     await clock.advance(1);
-    expect(await users.tryRun(() => Promise.reject(someError()), { key: 'a' })).toMatchObject({ ok: false });
+    expect(await users.tryRun(() => Promise.reject(anError()), { key: 'a' })).toMatchObject({ ok: false });
   });
 
   test('P23: keeps only the maxEntries most recently stored results', async () => {
     const { runtime } = new VirtualPlatform();
     const users = staleCache({ runtime, maxEntries: 3 });
     for (const key of ['a', 'b', 'c', 'a', 'd']) await users.run(() => key, { key });
-    const isCached = async (key: string) => (await users.tryRun(() => Promise.reject(someError()), { key })).ok;
+    const isCached = async (key: string) => (await users.tryRun(() => Promise.reject(anError()), { key })).ok;
     expect(await Promise.all(['a', 'b', 'c', 'd'].map(isCached))).toEqual([true, false, true, true]);
     expect(users.inspect()).toMatchObject({ entries: 3 });
   });
@@ -173,7 +173,7 @@ describe('a stale cache', () => {
     expect(await first.text()).toBe('12.50');
     await clock.settle();
     for (let call = 0; call < 3; call++) {
-      const stale = await prices.run((): Promise<Response> => Promise.reject(someError()), { key: 'a' });
+      const stale = await prices.run((): Promise<Response> => Promise.reject(anError()), { key: 'a' });
       expect(stale.headers.get('content-type')).toBe('text/plain');
       expect(await stale.text()).toBe('12.50');
     }
@@ -186,7 +186,7 @@ describe('a stale cache', () => {
     const first = await prices.run(() => new Response(body), { key: 'a' });
     await expect(first.text()).rejects.toThrow('broken off');
     await clock.settle();
-    expect(await prices.tryRun(() => Promise.reject(someError()), { key: 'a' })).toMatchObject({ ok: false });
+    expect(await prices.tryRun(() => Promise.reject(anError()), { key: 'a' })).toMatchObject({ ok: false });
   });
 
   test.each([404, 500, 503])('does not cache a returned %i as the last good result', async (code) => {
@@ -194,7 +194,7 @@ describe('a stale cache', () => {
     const prices = staleCache({ runtime });
     await prices.run(() => ({ status: 200 }), { key: 'a' });
     expect(await prices.run(() => ({ status: code }), { key: 'a' })).toEqual({ status: code });
-    expect(await prices.run(() => Promise.reject(someError()), { key: 'a' })).toEqual({ status: 200 });
+    expect(await prices.run(() => Promise.reject(anError()), { key: 'a' })).toEqual({ status: 200 });
   });
 
   test('replaces, and does not cache, outcomes that `on` selects', async () => {
@@ -218,7 +218,7 @@ describe('a stale cache', () => {
       staleCache({ runtime }),
       fallback(() => 'nobody', { runtime }),
     );
-    await users.run(() => Promise.reject(someError()), { key: 'a' });
+    await users.run(() => Promise.reject(anError()), { key: 'a' });
     expect(await users.tryRun(() => Promise.reject(new TypeError('bug')), { key: 'a' })).toMatchObject({ ok: false });
   });
 });

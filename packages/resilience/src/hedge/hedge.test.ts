@@ -3,7 +3,7 @@ import { isTransient } from '../base/classify.ts';
 import { pipeline } from '../pipeline/pipeline.ts';
 import { retry } from '../retry/retry.ts';
 import { retryBudget } from '../retry/retry-core.ts';
-import { refusedError, someError, VirtualPlatform, watch } from '../testing/support.test-support.ts';
+import { anError, refusedError, VirtualPlatform, watch } from '../testing/support.test-support.ts';
 import { timeout } from '../timeout/timeout.ts';
 import { type HedgeOptions, hedge } from './hedge.ts';
 
@@ -17,7 +17,7 @@ function setUp(durationsMs: number[], options: Partial<HedgeOptions> = {}) {
     new Promise((resolve, reject) => {
       started.push(clock.now());
       const durationMs = durationsMs[started.length - 1] ?? 0;
-      clock.schedule(Math.abs(durationMs), () => (durationMs < 0 ? reject(someError()) : resolve(`start ${attempt}`)));
+      clock.schedule(Math.abs(durationMs), () => (durationMs < 0 ? reject(anError()) : resolve(`start ${attempt}`)));
       signal.addEventListener('abort', () => stopped.push(clock.now()));
     });
   return { clock, policy, work, started, stopped };
@@ -98,7 +98,7 @@ describe('a hedge', () => {
 
     test('the call rejects with the classifier’s error if the classifier throws', async () => {
       const { call } = await raceTwoResponses(200, () => {
-        throw someError();
+        throw anError();
       });
       expect(call).toMatchObject({ state: 'failed', error: { message: 'the backend failed' } });
     });

@@ -4,7 +4,7 @@ import { isTransient } from '../base/classify.ts';
 import { bulkhead } from '../bulkhead/bulkhead.ts';
 import { coalesce } from '../coalesce/coalesce.ts';
 import { pipeline } from '../pipeline/pipeline.ts';
-import { someError, status, VirtualPlatform, watch } from '../testing/support.test-support.ts';
+import { anError, status, VirtualPlatform, watch } from '../testing/support.test-support.ts';
 import { timeout } from '../timeout/timeout.ts';
 import { adaptiveLimit } from './adaptive-limit.ts';
 import { AimdLimit, GradientLimit } from './limit-algorithm.ts';
@@ -252,7 +252,7 @@ describe('an adaptive limit', () => {
     expect(await limitAfter()).toMatchObject({ limit: 10 });
     expect(await limitAfter(isTransient)).toMatchObject({ limit: 5 });
     const throwingPredicate = () => {
-      throw someError();
+      throw anError();
     };
     expect(await limitAfter(throwingPredicate)).toEqual({ limit: 10, running: 0, waiting: 0 });
   });
@@ -281,7 +281,7 @@ test.each(['adaptive limit', 'throttle'])('the %s ignores rejections by an inner
     expect(await users.tryRun(() => 1, { key: 'a' })).toMatchObject({ error: { code: 'REJECTED' } });
   }
   expect(limit.algorithm.limit).toBe(20);
-  for (let call = 0; call < 3; call++) await throttler.tryRun(() => Promise.reject(someError()));
+  for (let call = 0; call < 3; call++) await throttler.tryRun(() => Promise.reject(anError()));
   // Only the three real failures were counted, not the 50 rejections.
   expect(throttler.inspect()).toMatchObject({ refuseProbability: 3 / 4 });
 });
@@ -291,7 +291,7 @@ describe('a throttle', () => {
     const { runtime } = new VirtualPlatform();
     const throttler = throttle({ runtime });
     for (let call = 0; call < 500; call++) {
-      await throttler.tryRun(() => (call % 2 === 0 ? 1 : Promise.reject(someError())));
+      await throttler.tryRun(() => (call % 2 === 0 ? 1 : Promise.reject(anError())));
     }
     expect(throttler.inspect()).toEqual({ refuseProbability: 0, refused: 0 });
   });
@@ -332,7 +332,7 @@ describe('a throttle', () => {
   test('stops rejecting once the failures have left the window', async () => {
     const clock = new VirtualPlatform();
     const throttler = throttle({ runtime: clock.runtime, window: '10s' });
-    for (let call = 0; call < 100; call++) await throttler.tryRun(() => Promise.reject(someError()));
+    for (let call = 0; call < 100; call++) await throttler.tryRun(() => Promise.reject(anError()));
     expect(throttler.core.refuseProbability(clock.now())).toBe(0.9);
     await clock.advance(11_000);
     expect(throttler.core.refuseProbability(clock.now())).toBe(0);

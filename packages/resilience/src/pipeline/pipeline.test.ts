@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { breaker } from '../breaker/breaker.ts';
 import { bulkhead } from '../bulkhead/bulkhead.ts';
 import { retry } from '../retry/retry.ts';
-import { Deferred, refusedError, someError, VirtualPlatform, watch } from '../testing/support.test-support.ts';
+import { anError, Deferred, refusedError, VirtualPlatform, watch } from '../testing/support.test-support.ts';
 import { timeout } from '../timeout/timeout.ts';
 import { pipeline } from './pipeline.ts';
 import type { PipelineEvent } from './reporter.ts';
@@ -210,7 +210,7 @@ describe('a pipeline', () => {
     const call = watch(
       users.run((context) => {
         seen.push([context.attempt, context.deadline, context.remainingMs()]);
-        if (context.attempt < 3) throw someError();
+        if (context.attempt < 3) throw anError();
       }),
     );
     await clock.advance(1_600);
@@ -290,7 +290,7 @@ describe('a slot', () => {
     if (quiet.ok) quiet.release();
     expect(circuit.state.state).toBe('closed');
     using slot = users.tryAcquire();
-    if (slot.ok) slot.fail(someError());
+    if (slot.ok) slot.fail(anError());
     expect(circuit.state.state).toBe('open');
     expect(users.tryAcquire()).toMatchObject({ ok: false, error: { code: 'CIRCUIT_OPEN' } });
   });

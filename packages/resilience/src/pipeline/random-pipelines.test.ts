@@ -12,7 +12,7 @@ import { rateLimit } from '../limits/rate-limit.ts';
 import { throttle } from '../limits/throttle.ts';
 import { retry } from '../retry/retry.ts';
 import type { Runtime } from '../runtime/runtime.ts';
-import { refusedError, someError, status, VirtualPlatform, watch } from '../testing/support.test-support.ts';
+import { anError, refusedError, status, VirtualPlatform, watch } from '../testing/support.test-support.ts';
 import { timeout } from '../timeout/timeout.ts';
 import type { Work } from './call.ts';
 import { Pipeline } from './pipeline.ts';
@@ -98,7 +98,7 @@ const plans: fc.Arbitrary<CallPlan[]> = fc.array(
 function createWork(plan: CallPlan, clock: VirtualPlatform, running: { count: number }): Work<unknown> {
   return (context) => {
     const { kind } = plan;
-    if (kind === 'throws') throw someError();
+    if (kind === 'throws') throw anError();
     running.count++;
     return new Promise<unknown>((resolve, reject) => {
       const end = (settle: () => void) => () => {
@@ -116,7 +116,7 @@ function createWork(plan: CallPlan, clock: VirtualPlatform, running: { count: nu
         value: () => resolve(context.attempt),
         deaf: () => resolve('late'),
         refused: () => reject(refusedError()),
-        failure: () => reject(someError()),
+        failure: () => reject(anError()),
         client: () => reject(status(404)),
       };
       clock.schedule(kind === 'deaf' ? 2_000 : plan.takesMs, end(settle[kind]));

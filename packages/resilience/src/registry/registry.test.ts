@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { breaker } from '../breaker/breaker.ts';
 import { bulkhead } from '../bulkhead/bulkhead.ts';
-import { someError, VirtualPlatform } from '../testing/support.test-support.ts';
+import { anError, VirtualPlatform } from '../testing/support.test-support.ts';
 import { registry } from './registry.ts';
 
 describe('a registry', () => {
@@ -15,7 +15,7 @@ describe('a registry', () => {
     );
     pipelines.pipeline('orders', bulkhead({ limit: 2, runtime }));
     void users.run(() => new Promise(() => {}));
-    await users.tryRun(() => Promise.reject(someError()));
+    await users.tryRun(() => Promise.reject(anError()));
     const [first, second] = JSON.parse(JSON.stringify(pipelines.inspect()));
     expect(first).toMatchObject({
       name: 'users',

@@ -1,13 +1,6 @@
 /** Exhaustively checks the retry policy against a small reference model, for short sequences of outcomes. */
 import { expect, test } from 'vitest';
-import {
-  refusedError,
-  resetError,
-  someError,
-  status,
-  VirtualPlatform,
-  watch,
-} from '../testing/support.test-support.ts';
+import { anError, refusedError, resetError, status, VirtualPlatform, watch } from '../testing/support.test-support.ts';
 import { retry } from './retry.ts';
 import { retryBudget } from './retry-core.ts';
 
@@ -15,7 +8,7 @@ const OUTCOMES = {
   ok: () => 'fine',
   refused: () => Promise.reject(refusedError()),
   broken: () => Promise.reject(resetError()),
-  failed: () => Promise.reject(someError()),
+  failed: () => Promise.reject(anError()),
   client: () => Promise.reject(status(400)),
   bug: () => Promise.reject(new TypeError('bug')),
 } as const;

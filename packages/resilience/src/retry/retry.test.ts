@@ -6,8 +6,7 @@ import { breaker } from '../breaker/breaker.ts';
 import { bulkhead } from '../bulkhead/bulkhead.ts';
 import { pipeline } from '../pipeline/pipeline.ts';
 import { Runtime } from '../runtime/runtime.ts';
-import {  someError, refusedError, resetError, status, VirtualPlatform, watch, } from ';
-
+import { anError, refusedError, resetError, status, VirtualPlatform, watch } from '../testing/support.test-support.ts';
 import { timeout } from '../timeout/timeout.ts';
 import { type RetryOptions, retry } from './retry.ts';
 import { backoffMs, type Growth, type Jitter, retryBudget } from './retry-core.ts';
@@ -28,7 +27,7 @@ async function runFailing(error: () => unknown, options: RetryOptions = {}, forM
 
 describe('a retry policy', () => {
   test('retries with exponential backoff, then throws the last error', async () => {
-    const { times, call } = await runFailing(someError, { maxRetries: 3, baseDelay: '1s', maxDelay: '60s' });
+    const { times, call } = await runFailing(anError, { maxRetries: 3, baseDelay: '1s', maxDelay: '60s' });
     expect(times).toEqual([0, 1_000, 3_000, 7_000]);
     expect(call).toMatchObject({ state: 'failed', error: { message: 'the backend failed' } });
   });
@@ -38,7 +37,7 @@ describe('a retry policy', () => {
     let calls = 0;
     const call = watch(
       retry({ runtime: clock.runtime }).run(() => {
-        if (++calls < 3) throw someError();
+        if (++calls < 3) throw anError();
         return calls;
       }),
     );
@@ -91,14 +90,14 @@ describe('a retry policy', () => {
 });
 
 test('every call is retried, even if the work throws the same error object each time', async () => {
-  const unavailable = someError();
+  const unavailable = anError();
   for (let call = 0; call < 3; call++) expect((await runFailing(() => unavailable)).times).toHaveLength(4);
 });
 
 test('nested policies give up on a shared error object together, in every call', async () => {
   const clock = new VirtualPlatform();
   const { runtime } = clock;
-  const unavailable = someError();
+  const unavailable = anError();
   const [outer, inner] = [retry({ runtime, budget: null }), retry({ runtime, budget: null })];
   const both = pipeline('both', retry({ runtime, budget: null }), retry({ runtime, budget: null }));
   let calls = 0;
@@ -122,7 +121,7 @@ test('an inner retry policy resets its count when the outer policy retries the c
   const clock = new VirtualPlatform();
   const { runtime } = clock;
   const users = pipeline('users', retry({ runtime, on: isTransient }), retry({ runtime, maxRetries: 1 }));
-  const results = [someError, () => 503, someError, () => 200];
+  const results = [anError, () => 503, anError, () => 200];
   const call = watch(
     users.run(() => {
       const result = results.shift()?.();
@@ -199,7 +198,7 @@ describe('P16, S13: which failures are retried', () => {
     const clock = new VirtualPlatform();
     const { runtime } = clock;
     const guard = breaker({ consecutiveFailures: 1, runtime });
-    await guard.tryRun(() => Promise.reject(someError()));
+    await guard.tryRun(() => Promise.reject(anError()));
     let retries = 0;
     const users = pipeline('users', retry({ runtime, onRetry: () => retries++ }), guard);
     expect(await users.tryRun(() => 1)).toMatchObject({ ok: false, error: { code: 'CIRCUIT_OPEN' } });

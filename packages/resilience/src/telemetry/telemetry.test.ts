@@ -5,7 +5,7 @@ import { bulkhead } from '../bulkhead/bulkhead.ts';
 import { pipeline } from '../pipeline/pipeline.ts';
 import { registry } from '../registry/registry.ts';
 import { retry } from '../retry/retry.ts';
-import { refusedError, someError, VirtualPlatform, watch } from '../testing/support.test-support.ts';
+import { anError, refusedError, VirtualPlatform, watch } from '../testing/support.test-support.ts';
 import { observe, telemetry } from './opentelemetry.ts';
 import { prometheusText } from './prometheus.ts';
 
@@ -99,7 +99,7 @@ describe('OpenTelemetry', () => {
     const all = registry();
     const users = all.pipeline('users', breaker({ consecutiveFailures: 1, runtime }));
     const hold = observe(all, meter);
-    await users.tryRun(() => Promise.reject(someError()));
+    await users.tryRun(() => Promise.reject(anError()));
     await users.tryRun(() => 1);
     const attributes = { 'resilience.pipeline': 'users' };
     expect(collect()).toContainEqual({
@@ -132,7 +132,7 @@ describe('the Prometheus text', () => {
       bulkhead({ limit: 3, runtime }),
     );
     all.pipeline('other', bulkhead({ limit: 1, runtime }));
-    await users.tryRun(() => Promise.reject(someError()));
+    await users.tryRun(() => Promise.reject(anError()));
     await users.tryRun(() => 1);
     const text = prometheusText(all);
     const lines = text.split('\n');

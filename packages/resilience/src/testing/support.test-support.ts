@@ -18,7 +18,7 @@ export class Deferred<T> {
 }
 
 /** Creates a generic error without a code or status. */
-export const someError = (): Error => new Error('the backend failed');
+export const anError = (): Error => new Error('the backend failed');
 
 /** Creates an ECONNREFUSED error: the request was certainly not executed. */
 export const refusedError = (): Error => Object.assign(new Error('connect ECONNREFUSED'), { code: 'ECONNREFUSED' });

@@ -4,7 +4,7 @@ import { hedge } from '../hedge/hedge.ts';
 import type { Context } from '../pipeline/context.ts';
 import { pipeline } from '../pipeline/pipeline.ts';
 import { retry } from '../retry/retry.ts';
-import { someError, VirtualPlatform, watch } from '../testing/support.test-support.ts';
+import { anError, VirtualPlatform, watch } from '../testing/support.test-support.ts';
 import { type TimeoutOptions, timeout } from './timeout.ts';
 
 const hang = () => new Promise<never>(() => {});
@@ -167,7 +167,7 @@ describe('a call that can be cancelled', () => {
         ),
       );
       await waitMicrotasks(ticks);
-      caller.abort(someError());
+      caller.abort(anError());
       await waitMicrotasks(20);
       expect([ticks, call.state, aborted()]).toEqual([ticks, aborted() ? 'failed' : 'ok', call.state === 'failed']);
     }

@@ -172,9 +172,7 @@ export class Run<Types extends ProtocolTypes> {
     return this.#state.violation;
   }
 
-  /**
-   * Processes the next event. Returns false if the run is over. It never throws a `Violation`; the report contains it.
-   */
+  /** Processes the next event. Returns false if the run is over. A `Violation` is reported, never thrown. */
   step(): boolean {
     return this.#attempt(() => this.#advance());
   }
