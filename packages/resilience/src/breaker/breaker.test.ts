@@ -230,11 +230,8 @@ describe('an open breaker', () => {
       await guard.tryRun(() => Promise.reject(anError()));
       return guard.state.retryAfterMs;
     };
-    expect([
-      await firstOpenMs({}),
-      await firstOpenMs({ maxOpenFor: '1m' }),
-      await firstOpenMs({ maxOpenFor: '2s' }),
-    ]).toEqual([5_000, 5_000, 2_000]);
+    expect([await firstOpenMs({}), await firstOpenMs({ maxOpenFor: '1m' })]).toEqual([5_000, 5_000]);
+    expect(await firstOpenMs({ maxOpenFor: '2s' })).toBe(2_000);
   });
 
   test('calls succeed again within a minute after an outage of a quarter of an hour', async () => {

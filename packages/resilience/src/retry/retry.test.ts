@@ -466,11 +466,8 @@ describe('P18: Retry-After', () => {
   });
 
   test('P18: is capped by maxRetryAfter', async () => {
-    const { times } = await runFailing(retryAfterError('86400'), {
-      maxRetries: 1,
-      baseDelay: '1s',
-      maxRetryAfter: '10s',
-    });
+    const options = { maxRetries: 1, baseDelay: '1s', maxRetryAfter: '10s' } as const;
+    const { times } = await runFailing(retryAfterError('86400'), options);
     expect(times).toEqual([0, 10_000]);
   });
 
