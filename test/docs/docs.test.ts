@@ -98,7 +98,7 @@ test('docs/TESTING.md lists the projects of vitest.config.ts', () => {
 });
 
 test('docs/BENCHMARKS.md lists the parts of bench/run.ts', () => {
-  const [, parts = ''] = /const PARTS[^[]*\[([\s\S]*?)^\]\);/m.exec(text('bench/run.ts')) ?? [];
+  const [, parts = ''] = /const BENCHMARKS[^[]*\[([\s\S]*?)^\]\);/m.exec(text('bench/run.ts')) ?? [];
   const partNames = [...parts.matchAll(/^ {2}\[\s*'([\w-]+)',/gm)].map(([, name = '']) => name);
   const [, table = ''] = text('docs/BENCHMARKS.md').split('| part | measures |');
   const rows = (table.split('\n\n')[0] ?? '').split('\n').flatMap((row) => row.split('|')[1] ?? []);
