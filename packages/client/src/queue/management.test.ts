@@ -26,7 +26,7 @@ test.each([
     const jobs = Array.from({ length: WINDOWS * limit }, (_, value) =>
       keys === 0 ? { value } : { value, key: `key ${value % keys}` },
     );
-    const producer = (await scene.unackedCount()).queue('mail');
+    const producer = (await scene.open()).queue('mail');
     const startsMs: number[] = [];
     const handler = async (): Promise<void> => {
       startsMs.push(clock.monotonicMs());
@@ -34,7 +34,7 @@ test.each([
     };
     const stop = new AbortController();
     const workerRuns = Array.from({ length: workers }, async () => {
-      const queue = (await scene.unackedCount()).queue('mail', { rateLimit: { limit, per: perMs } });
+      const queue = (await scene.open()).queue('mail', { rateLimit: { limit, per: perMs } });
       await queue.work(handler, { concurrency, signal: stop.signal });
     });
     // Idle time must not build up a burst.
@@ -52,7 +52,7 @@ test.each([
 test('a cancelled job that ignores its signal is not reported as done', async () => {
   const scene = new ContractContext(await virtualWorld());
   onTestFinished(() => scene.close());
-  const queue = (await scene.unackedCount()).queue('mail');
+  const queue = (await scene.open()).queue('mail');
   await queue.add(1);
   const stop = new AbortController();
   const ends: JobEnd<unknown>[] = [];
@@ -166,7 +166,7 @@ test('Q11, Q12: after random calls, a queue agrees with a model, and leaves no r
   const property = fc.asyncProperty(fc.array(STEP, { minLength: 1, maxLength: 40, size: 'max' }), async (steps) => {
     const scene = new ContractContext(await virtualWorld());
     try {
-      const store = await scene.unackedCount();
+      const store = await scene.open();
       const queue = store.queue<number>('mail');
       const model = new Model(scene, queue);
       for (const [value, step] of steps.entries()) {
@@ -189,7 +189,7 @@ test('Q11, Q12: after random calls, a queue agrees with a model, and leaves no r
 test('after the period of a rate limit is shortened, permits of the old period no longer count', async () => {
   const scene = new ContractContext(await virtualWorld());
   onTestFinished(() => scene.close());
-  const store = await scene.unackedCount();
+  const store = await scene.open();
   await store.queue('mail').addAll(['a', 'b', 'c'].map((value) => ({ value })));
   const started: unknown[] = [];
   for (const per of ['10m', '1s']) {
@@ -206,7 +206,7 @@ test('after the period of a rate limit is shortened, permits of the old period n
 test('a waiting worker gets the permits that another worker returns unused', async () => {
   const scene = new ContractContext(await virtualWorld());
   onTestFinished(() => scene.close());
-  const store = await scene.unackedCount();
+  const store = await scene.open();
   const queue = store.queue('mail', { rateLimit: { limit: 5, per: '1h' } });
   const reservation = 'queues/mail/.v3/permits/3600000/5ea0';
   await store.put(reservation, '5');
