@@ -165,13 +165,13 @@ class LocalSqlite {
   }
 }
 
-export function formatSqliteTable({ other: otherCluster, rows, load }: SqliteReport): string {
+export function formatSqliteTable({ other, rows, load }: SqliteReport): string {
   const lines = rows.map(({ what, perSecond, timesPlain }) => [
     what,
     formatInteger(perSecond),
     formatCompact(timesPlain),
   ]);
-  const table = markdownTable(['', 'per second', `times ${otherCluster}`], lines);
+  const table = markdownTable(['', 'per second', `times ${other}`], lines);
   return `${table}\n\nLoad of the machine at the end: ${load.toFixed(1)}`;
 }
 

@@ -23,10 +23,10 @@ function parseDefaults(page: string, head: string): Map<string, string> {
   const [, table = ''] = text(`docs/${page}.md`).split(`\n| ${head} | default |`);
   const rows = (table.split('\n\n')[0] ?? '').split('\n').map((row) => row.split('|'));
   return new Map(
-    rows.flatMap(([, names = '', documented = '']) =>
+    rows.flatMap(([, names = '', defaultCell = '']) =>
       [...names.matchAll(/`((\w+)[\w.]*)`/g)].flatMap(([, name = '', outer = '']) => [
-        [name, documented] as const,
-        [outer, documented] as const,
+        [name, defaultCell] as const,
+        [outer, defaultCell] as const,
       ]),
     ),
   );

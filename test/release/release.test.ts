@@ -21,8 +21,8 @@ const REPOSITORY = { url: 'https://git.example/owner/name', commit: 'abc' };
 const readManifest = (folder: string) => JSON.parse(text(`${folder}/package.json`)) as Manifest;
 const { version } = readManifest('.');
 const packages = PACKAGES.map((name) => readManifest(`packages/${name}`));
-const internalDependencies = (dependencyVersions: Record<string, string> = {}) =>
-  Object.entries(dependencyVersions).filter(([name]) => name.startsWith('@polder/'));
+const internalDependencies = (dependencies: Record<string, string> = {}) =>
+  Object.entries(dependencies).filter(([name]) => name.startsWith('@polder/'));
 const extractLinks = (page: string) =>
   [...withoutBlocks(page).matchAll(/\]\(([^)\s#]+)[^)\s]*\)/g)].map(([, link = '']) => link);
 

@@ -40,7 +40,7 @@ export function expectLine(story: string, file: string, code: string, says: RegE
   const name = file.replace(/.*\//, '');
   const locationPattern = new RegExp(`${name}:(?:\\d+, called in line )*${line}[,)]`);
   expect(
-    story.split('\n').filter((output) => says.test(output) && locationPattern.test(output)),
+    story.split('\n').filter((storyLine) => says.test(storyLine) && locationPattern.test(storyLine)),
     story,
   ).not.toEqual([]);
   expect(story.replace(/ +/g, ' ')).toContain(`${name}:${line} ${lines[line - 1]?.trim()}`);

@@ -36,8 +36,8 @@ function call(name: string, ...args: unknown[]): unknown {
 }
 
 test.each(FUNCTIONS)('%s rejects invalid arguments with a usage hint', (name) => {
-  for (const invalid of [null, true, [], { unknown: 1 }, 'five']) {
-    expect(() => call(name, invalid, invalid), JSON.stringify(invalid)).toThrow(expect.objectContaining(MISCONFIGURED));
+  for (const input of [null, true, [], { unknown: 1 }, 'five']) {
+    expect(() => call(name, input, input), JSON.stringify(input)).toThrow(expect.objectContaining(MISCONFIGURED));
   }
 });
 

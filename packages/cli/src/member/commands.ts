@@ -52,7 +52,7 @@ function promote(located: LocatedCluster, learner: ConfiguredMember, { timeoutMs
 export async function removeMember(name: string, options: MemberOptions, terminal: Terminal): Promise<void> {
   const located = locate(options);
   const view = await viewCluster(located);
-  const hasLocalProcess = located.local?.file.members.some((findEntry) => findEntry.name === name) === true;
+  const hasLocalProcess = located.local?.file.members.some((entry) => entry.name === name) === true;
   if (hasLocalProcess && !view.members.some((member) => member.name === name)) {
     // The process was never added, or an interrupted run has removed the member but not the process.
     await waitForExit(located, name, terminal);

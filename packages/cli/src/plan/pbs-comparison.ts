@@ -51,18 +51,18 @@ export function compareWithPbs(spec: PlanSpec): PbsComparison {
       trials: runTrials(spec, memberRegions, writer, reader, from * servingMembers.length + to),
     })),
   );
-  const local = spec.regions.flatMap(({ name, members }, region) => {
+  const localTrials = spec.regions.flatMap(({ name, members }, region) => {
     const trials = pairs[region * servingMembers.length + region]?.trials;
     return members === 0 || trials === undefined ? [] : [{ region: name, trials }];
   });
   return {
     withinVersions: VERSIONS.map((k) => withinVersions({ n, r: 1, w: 1 }, k)),
-    strongReads: local.map(({ region, trials }) => ({
+    strongReads: localTrials.map(({ region, trials }) => ({
       region,
       p50Us: trials.readUs(majority, 0.5),
       p99Us: trials.readUs(majority, 0.99),
     })),
-    strongWrites: local.map(({ region, trials }) => ({
+    strongWrites: localTrials.map(({ region, trials }) => ({
       region,
       p50Us: trials.readUs(majority, 0.5) + trials.writeUs(majority, 0.5),
       p99Us: trials.readUs(majority, 0.99) + trials.writeUs(majority, 0.99),
@@ -100,8 +100,8 @@ function runTrials(
 
 /** Returns the index of the member that serves a region: its own, or the first one of the nearest region with a member. */
 function nearestMember(spec: PlanSpec, memberRegions: readonly number[], region: number): number {
-  const local = memberRegions.indexOf(region);
-  if (local >= 0) return local;
+  const localMember = memberRegions.indexOf(region);
+  if (localMember >= 0) return localMember;
   const minLatencyTo = (memberRegion: number): number => minLatencyUs(spec.between[region]?.[memberRegion]);
   return memberRegions.reduce(
     (best, memberRegion, member) =>

@@ -87,8 +87,8 @@ async function restoreOrCleanUp(directory: string, existed: boolean, restore: ()
 
 /** Deletes the restored files. Keeps a directory that existed before, because a disk may be mounted there. */
 async function removeRestored(directory: string, existed: boolean): Promise<void> {
-  const description = existed ? (await listFiles(directory)).map((name) => join(directory, name)) : [directory];
-  for (const path of description) await rm(path, { recursive: true, force: true });
+  const paths = existed ? (await listFiles(directory)).map((name) => join(directory, name)) : [directory];
+  for (const path of paths) await rm(path, { recursive: true, force: true });
 }
 
 /** Throws if the directory has files. Returns whether it exists. */

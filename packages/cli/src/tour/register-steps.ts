@@ -74,12 +74,12 @@ export class RegisterSteps {
     let values: (string | null)[] = [];
     const checkAgreement = async (): Promise<string | null> => {
       values = await Promise.all(urls.map((url) => this.#read(url, 'eventual')));
-      const duration = Math.round(performance.now() - healedMs);
+      const waitedMs = Math.round(performance.now() - healedMs);
       const [first = null] = values;
       if (first === null || values.some((value) => value !== first)) return null;
       const strongValues = await Promise.all(urls.map((url) => this.#read(url, 'strong')));
       if (strongValues.some((value) => value !== first)) return null;
-      return `after ${duration} ms all ${urls.length} hold "${first}", the later of the two sides' writes, and strong reads agree`;
+      return `after ${waitedMs} ms all ${urls.length} hold "${first}", the later of the two sides' writes, and strong reads agree`;
     };
     return expectEventually(checkAgreement, () => `the members differ: ${values.join(', ')}`);
   }

@@ -158,7 +158,7 @@ test('--trace chooses one of several traces by label or number', async () => {
 
 test('wrong usage exits with 2 and explains what to do', async () => {
   const path = writeLog(writeShiViz([{ label: '', events: buildShopEvents() }]));
-  for (const [args, captured] of [
+  for (const [args, expectedMessage] of [
     [['past', path, 'orders:9'], 'Event orders:9 does not exist: orders has events 1 to 2'],
     [['past', path, 'nobody'], 'use PROCESS:NUMBER with one of the processes orders, stock, payments'],
     [['past', path, 'orders:1', '--limit', 'all'], 'integer from 0'],
@@ -168,7 +168,7 @@ test('wrong usage exits with 2 and explains what to do', async () => {
     [['summary'], "missing required argument 'file'"],
   ] as const) {
     const { code, out, progress } = await run(...args);
-    expect(progress, args.join(' ')).toContain(captured);
+    expect(progress, args.join(' ')).toContain(expectedMessage);
     expect([code, out], args.join(' ')).toEqual([2, '']);
   }
 });

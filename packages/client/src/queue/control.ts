@@ -171,13 +171,13 @@ export class QueueControl<T> implements Omit<Queue<T>, 'add' | 'addAll' | 'work'
   }
 
   #hasLegacyWaiting(): Promise<boolean> {
-    const { lanes, backlog, first: firstJobs } = this.#keys.legacy;
-    return this.#hasAny([...lanes, backlog, firstJobs]);
+    const { lanes, backlog, first } = this.#keys.legacy;
+    return this.#hasAny([...lanes, backlog, first]);
   }
 
   async #listLegacyRunning(): Promise<readonly JobView[]> {
-    const { claims, first: firstJobs } = this.#keys.legacy;
-    return (await this.#hasAny([claims, firstJobs])) ? this.#legacy.running() : [];
+    const { claims, first } = this.#keys.legacy;
+    return (await this.#hasAny([claims, first])) ? this.#legacy.running() : [];
   }
 
   async #hasAny(folders: readonly string[]): Promise<boolean> {

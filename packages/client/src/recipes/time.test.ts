@@ -81,9 +81,9 @@ test.each([
     ReturnType<typeof openClients>[0],
   ];
   const acquired = await acquire(firstClient.store);
-  let unansweredCall = 2;
+  let revokesToSilence = 2;
   firstClient.process.chooseFault = (request) =>
-    request.type === 'leaseRevoke' && request.id !== 0n && unansweredCall-- > 0 ? 'silence' : 'none';
+    request.type === 'leaseRevoke' && request.id !== 0n && revokesToSilence-- > 0 ? 'silence' : 'none';
   await acquired[Symbol.asyncDispose]();
   await acquire(secondClient.store);
   expect(clock.monotonicMs()).toBeLessThan(10 * SECOND);

@@ -63,8 +63,8 @@ export class CommitMarkers {
         requestOptions(),
       );
       // Somebody may have deleted the marker, for example together with all other keys.
-      const current = result.read[0]?.entries[0]?.revision ?? 0;
-      if (!result.succeeded && current !== marker.revision) return null;
+      const currentRevision = result.read[0]?.entries[0]?.revision ?? 0;
+      if (!result.succeeded && currentRevision !== marker.revision) return null;
       if (result.succeeded) marker.revision = result.revision;
       this.#freeMarkers.push(marker);
       return result;

@@ -145,9 +145,9 @@ describe('a range that is read in steps', () => {
     };
     let { kvs, count } = readPage(makeKey(0));
     expect([kvs.length, count]).toEqual([100, keys]);
-    for (let readInSteps = 100; readInSteps < keys; readInSteps += 100) {
+    for (let keysRead = 100; keysRead < keys; keysRead += 100) {
       const next = readPage(successor((kvs.at(-1) as KeyValue).key));
-      expect([next.kvs.length, next.count]).toEqual([100, keys - readInSteps]);
+      expect([next.kvs.length, next.count]).toEqual([100, keys - keysRead]);
       expect(next.kvs.every(({ value }) => text(value) === 'old')).toBe(true);
       expect(next.looks).toBeLessThan(300);
       ({ kvs, count } = next);

@@ -22,11 +22,11 @@ export class RangeReading {
   #counter: KeyCount | null = null;
   #count: number | null = null;
 
-  constructor(request: RangeRequest, view: VersionsView, cached: CountCache, size = STEP) {
+  constructor(request: RangeRequest, view: VersionsView, countCache: CountCache, size = STEP) {
     const { key, rangeEnd, revision = 0, countOnly = false } = request;
     this.#range = { from: key, to: upperBound(key, rangeEnd) };
     this.#revision = revision > 0 ? revision : view.revision;
-    this.#countCache = cached;
+    this.#countCache = countCache;
     this.#stepSize = size;
     this.#pairs = countOnly ? null : createPairs(request, { range: this.#range, revision: this.#revision, size }, view);
   }

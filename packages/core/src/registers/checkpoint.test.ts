@@ -242,15 +242,15 @@ describe('the log of the registers', () => {
   it('a crash at any moment, even during a checkpoint, loses no acknowledged write (REG18, R20, R29)', () => {
     let [checkpoints, removals] = [0, 0];
     for (let seed = 1; seed <= 120; seed++) {
-      const randoms = createSeededRandom(seed, 1);
+      const randomBelow = createSeededRandom(seed, 1);
       const disk = new SimulatedDisk();
       const acknowledged = new Map<string, number>();
       let [written, nowMs] = [0, 1_000];
       for (let incarnation = 0; incarnation < 5; incarnation++) {
         const machine = new Machine(disk, () => nowMs++);
         const first = written + 1;
-        for (let steps = 20 + randoms(150); steps > 0; steps--) {
-          if (randoms(2) === 0 && machine.host.status().phase === 'running')
+        for (let steps = 20 + randomBelow(150); steps > 0; steps--) {
+          if (randomBelow(2) === 0 && machine.host.status().phase === 'running')
             machine.write(++written, makeKey(written), String(written));
           machine.step();
         }
@@ -260,7 +260,7 @@ describe('the log of the registers', () => {
         removals += machine.completed.filter(({ type }) => type === 'remove').length;
         for (let id = first; id <= written; id++)
           if (machine.answers.get(id)?.type === 'written') acknowledged.set(makeKey(id), id);
-        disk.crash(randoms);
+        disk.crash(randomBelow);
         const restored = new Machine(new SimulatedDisk(), () => nowMs++);
         const writer = new ByteWriter();
         disk.save(writer);

@@ -154,8 +154,8 @@ function inferInitialFields(steps: readonly StoryStep[]): Fields {
   let fields: Fields = {};
   for (const { event } of steps) {
     if (event.type === 'fault' && event.fault.type === 'crash') break;
-    for (const { field, before: previousLinks } of event.type === 'changed' ? event.changes : []) {
-      if (!seen.has(field) && previousLinks !== null) fields = withField(fields, field, previousLinks);
+    for (const { field, before } of event.type === 'changed' ? event.changes : []) {
+      if (!seen.has(field) && before !== null) fields = withField(fields, field, before);
       seen.add(field);
     }
   }

@@ -60,9 +60,9 @@ export function findFirstDifference(recordings: Worlds<Recording>, untilUs: numb
   const [other] = findNearby(first, isWithRule ? withoutRule : withRule);
   const seenUs = Math.max(...[first, other ?? first].map((each) => each.seenUs ?? each.atUs));
   const otherPredicate = other?.does ?? [first.otherwise];
-  const [event, secondPreposition] = isWithRule ? ['With', 'without'] : ['Without', 'with'];
+  const [preposition, secondPreposition] = isWithRule ? ['With', 'without'] : ['Without', 'with'];
   const does = [...first.who, ' ', ...first.does, first.detail ?? ''];
-  const words = [`${event} the rule, `, ...does, `; ${secondPreposition} the rule, it `, ...otherPredicate, '.'];
+  const words = [`${preposition} the rule, `, ...does, `; ${secondPreposition} the rule, it `, ...otherPredicate, '.'];
   return { atUs: Math.min(seenUs, untilUs), words, member: first.member, request: first.request ?? null };
 }
 

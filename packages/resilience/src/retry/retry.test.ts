@@ -270,9 +270,9 @@ describe('P16, S13: which failures are retried', () => {
       bulkhead({ limit: 1, runtime }),
     );
     void users.run(() => new Promise((resolve) => void clock.schedule(50, () => resolve(1))));
-    const retryTimes = watch(users.run(() => 2));
+    const call = watch(users.run(() => 2));
     await clock.advance(100);
-    expect(retryTimes).toMatchObject({ state: 'ok', value: 2 });
+    expect(call).toMatchObject({ state: 'ok', value: 2 });
   });
 });
 

@@ -216,10 +216,10 @@ describe('run', () => {
   test.each([
     ['undici', (status: number) => ({ statusCode: status, headers: {}, trailers: {}, body: stream() })],
     ['node:http', (status: number) => ({ statusCode: status, headers: {}, rawHeaders: [], ...stream() })],
-  ])('recognizes failed responses from %s', async (_, reply) => {
+  ])('recognizes failed responses from %s', async (_, createResponse) => {
     const { clock, users } = setUp([]);
     const responses = [503, 200];
-    const call = watch(users.run(() => reply(responses.shift() ?? 500), { idempotent: true }));
+    const call = watch(users.run(() => createResponse(responses.shift() ?? 500), { idempotent: true }));
     await clock.advance(5_000);
     expect(call.value).toMatchObject({ statusCode: 200 });
   });

@@ -81,8 +81,8 @@ export class Client {
     return this.#client.call('/v3lockpb.Lock/Lock', message, { timeoutMs: TIMEOUT_MS, metadata: this.#metadata });
   }
 
-  async http(path: string, body?: object, overrides: Record<string, string> = {}): Promise<[number, string]> {
-    const headers = { 'content-type': 'application/json', ...this.#metadata, ...overrides };
+  async http(path: string, body?: object, extraHeaders: Record<string, string> = {}): Promise<[number, string]> {
+    const headers = { 'content-type': 'application/json', ...this.#metadata, ...extraHeaders };
     const init = body === undefined ? { headers } : { method: 'POST', headers, body: JSON.stringify(body) };
     const response = await fetch(new URL(path, this.#url), init);
     return [response.status, await response.text()];

@@ -70,8 +70,8 @@ export function createProcess(clock: Clock, files: Files, { file, args, env, pri
       const variables = util.parseEnv(files.now('readFile', path, 'utf8') as string);
       for (const [name, value] of Object.entries(variables)) simulatedProcess.env[name] ??= String(value);
     },
-    emitWarning: (...input: unknown[]) => {
-      const warning = createWarning(input);
+    emitWarning: (...warningArgs: unknown[]) => {
+      const warning = createWarning(warningArgs);
       process.nextTick(() => {
         simulatedProcess.stderr.write(String(warning));
         simulatedProcess.emit('warning', warning);
@@ -100,7 +100,7 @@ function createCommonProperties(clock: Clock) {
 }
 
 /** Creates `process.env`, which converts assigned values to strings as in Node. */
-function createEnv(input: StartOptions['env']): Record<string, string> {
+function createEnv(initialEnv: StartOptions['env']): Record<string, string> {
   const set = (values: Record<string, string>, name: string, value: string): boolean => {
     if (name === 'TZ' && canonicalTimeZone(value) !== canonicalTimeZone()) {
       throw new NotSimulated(
@@ -110,7 +110,7 @@ function createEnv(input: StartOptions['env']): Record<string, string> {
     }
     return Reflect.set(values, `${name}`, `${value}`);
   };
-  return new Proxy({ ...input }, { set });
+  return new Proxy({ ...initialEnv }, { set });
 }
 
 /** Returns the canonical name of a time zone, by default the current one. */

@@ -35,8 +35,8 @@ export class FaultyDisk {
   }
 
   /** Makes the next operation of this kind fail. */
-  failNext(createDiskError: DiskFailure): void {
-    this.#failure = createDiskError;
+  failNext(failure: DiskFailure): void {
+    this.#failure = failure;
   }
 
   /** Reports the free space to the member's disk space check. */

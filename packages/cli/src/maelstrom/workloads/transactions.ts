@@ -46,7 +46,7 @@ export function transactionWorkload(options: WorkloadOptions, write: 'w' | 'appe
 async function perform(call: Call, requested: readonly MicroOperation[]): Promise<MicroOperation[]> {
   const reply = await call({ type: 'txn', txn: requested });
   const completed = readField(reply, 'txn', isArray, 'an array');
-  const mismatchIndex = requested.findIndex((nextOperation, index) => !isCompletionOf(nextOperation, completed[index]));
+  const mismatchIndex = requested.findIndex((operation, index) => !isCompletionOf(operation, completed[index]));
   if (mismatchIndex < 0 && completed.length === requested.length) return completed as MicroOperation[];
   throw new WrongReply(
     `answered the transaction ${canonicalJson(requested)} with ${canonicalJson(completed)}; expected the same operations in the same ` +

@@ -5,7 +5,7 @@ import { type Compared, OBSERVED_US, TROUBLES } from '@polder/core/simulation';
 const TOLERANCE = 0.1;
 
 export function formatComparison(results: readonly Compared[], markdown: boolean): string {
-  const rows: [string, (formatCell: Compared) => string][] = [
+  const rows: [string, (result: Compared) => string][] = [
     ['members', ({ members }) => String(members)],
     ['tolerates', ({ theory }) => theory?.tolerates ?? '-'],
     [
@@ -17,7 +17,7 @@ export function formatComparison(results: readonly Compared[], markdown: boolean
     ['disk syncs per write', ({ commit }) => formatShort(commit.syncs)],
     ['one data centre: median, p99', ({ lan }) => `${formatMs(lan.p50Us)}, ${formatMs(lan.p99Us)}`],
     ['regions: median, p99', ({ regions }) => `${formatMs(regions.p50Us)}, ${formatMs(regions.p99Us)}`],
-    ...TROUBLES.map((fault): [string, (formatCell: Compared) => string] => [
+    ...TROUBLES.map((fault): [string, (result: Compared) => string] => [
       `longest silence when ${fault}`,
       ({ outagesUs }) => (outagesUs[fault] < OBSERVED_US ? formatMs(outagesUs[fault]) : 'no answer any more'),
     ]),

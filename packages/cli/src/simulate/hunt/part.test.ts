@@ -55,11 +55,11 @@ function writePart({
   hash = 'abc',
   whole = WHOLE,
   violations = [],
-  ...extra
+  ...overrides
 }: PartOptions): string {
   const path = join(directory, `part-${name}.json`);
   const part = resolvePart({ index, count: 4 }, whole);
-  const { seeds = part.seeds, scenario = 'raft', source = 'a.ts' } = extra;
+  const { seeds = part.seeds, scenario = 'raft', source = 'a.ts' } = overrides;
   const report = { ...EMPTY, scenario, seeds, events: 100 * seeds, violations };
   const done = [[part.from, part.from + seeds - 1]] as const;
   const identity = { scenario: `--scenario ${source}`, hash, hashOfSeed: 1, part };

@@ -39,9 +39,9 @@ export async function acquire(context: RecipeContext, name: string, options: Acq
     const lease = await grantLease(context, options);
     const waitController = new LinkedController(signal, lease.lost);
     try {
-      const result = await new Waiter(context, name, lease, options).waitUntilFirst(waitController.signal);
+      const waiterEntry = await new Waiter(context, name, lease, options).waitUntilFirst(waitController.signal);
       // Reading `aborted` checks the clock, because the lease may have expired during a process pause.
-      if (result !== null && !lease.lost.aborted) return new Ownership(context, result, lease, options.until);
+      if (waiterEntry !== null && !lease.lost.aborted) return new Ownership(context, waiterEntry, lease, options.until);
     } catch (error) {
       const isLeaseLost = lease.lost.aborted || (error instanceof ClientError && error.code === 'LeaseLost');
       if (signal.aborted || !isLeaseLost) {
@@ -101,10 +101,10 @@ class Waiter {
     const { store } = this.#context;
     const write = put(this.#key, this.#options.value, { lease: this.#lease });
     const read = get({ prefix: `${this.#name}/` });
-    const { read: result } = await retryUntilAnswered(this.#context, signal, (limits) =>
+    const { read: results } = await retryUntilAnswered(this.#context, signal, (limits) =>
       store.txn([key(this.#key).isAbsent()], [write, read], [read], limits),
     );
-    return result[0] as RangeResult;
+    return results[0] as RangeResult;
   }
 
   #findPredecessors(ownEntry: Entry, { entries }: RangeResult): readonly Entry[] {
@@ -131,11 +131,11 @@ export class Ownership extends HeldKey implements Held {
   readonly #context: RecipeContext;
   readonly #lease: Lease;
 
-  constructor(context: RecipeContext, result: WaiterEntry, lease: Lease, until?: AbortSignal) {
-    super(result.entry.key, result.entry.createRevision, lease, [context.closing, until]);
+  constructor(context: RecipeContext, waiterEntry: WaiterEntry, lease: Lease, until?: AbortSignal) {
+    super(waiterEntry.entry.key, waiterEntry.entry.createRevision, lease, [context.closing, until]);
     this.#context = context;
     this.#lease = lease;
-    void this.#watch(result);
+    void this.#watch(waiterEntry);
     const released = new Promise<void>((resolve) => {
       this.released.addEventListener('abort', () => resolve(), { once: true });
     });

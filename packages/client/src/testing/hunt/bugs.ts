@@ -131,7 +131,7 @@ async function lockWithUnsafeRelease(basic: BasicStore, store: Store, input: Par
 }
 
 type AcquireCondition = (
-  ownKey: { readonly key: string; readonly token: number },
+  contender: { readonly key: string; readonly token: number },
   entries: readonly Entry[],
 ) => boolean;
 

@@ -219,8 +219,8 @@ export class Membership extends Archived {
 
   /** Returns the members that have been removed since `index`. */
   removedSince(index: number): readonly number[] {
-    const previous = this.#configurations.committed(index).members.map(({ id }) => id);
-    return previous.filter((id) => id !== this.#context.member && !this.has(id));
+    const previousIds = this.#configurations.committed(index).members.map(({ id }) => id);
+    return previousIds.filter((id) => id !== this.#context.member && !this.has(id));
   }
 
   /** Whether the leader may leave the joint configuration now. */

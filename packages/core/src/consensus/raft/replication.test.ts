@@ -217,8 +217,8 @@ describe('a leader', () => {
     const [probe] = sendEffects(effects, 'append', 2);
     expect(probe?.message).toMatchObject({ previousIndex: 1, previousTerm: 1 });
     leader.appended(2, 4);
-    const restarted = sendEffects(leader.appended(2, 4), 'append', 2);
-    expect(restarted.every((send) => send.message.previousIndex >= 4)).toBe(true);
+    const laterSends = sendEffects(leader.appended(2, 4), 'append', 2);
+    expect(laterSends.every((send) => send.message.previousIndex >= 4)).toBe(true);
   });
 
   it('warns about a follower that lost acknowledged entries, and resends them (RI34)', () => {

@@ -250,8 +250,8 @@ describe.each(MODELS)('%s (L1)', (model) => {
     for (let seed = 0; seed < CLIENT_RUNS; seed++) {
       const pick = createPicker(seed);
       const kinds = KINDS[model] as readonly OperationTemplate[];
-      const isCorrect = generateHistory(getReferenceModel(model), kinds, pick, 100, model === 'queue' ? 2 : 4);
-      for (const events of [isCorrect, withAlteredResult(isCorrect, pick)]) {
+      const validHistory = generateHistory(getReferenceModel(model), kinds, pick, 100, model === 'queue' ? 2 : 4);
+      for (const events of [validHistory, withAlteredResult(validHistory, pick)]) {
         const columns = toColumns(events, plain, String);
         const searchWith = (options: SearchOptions): KeySearchResult | null =>
           new KeySearch(events, columns, columns.events[0] as Int32Array, plain, options).run(100_000);

@@ -386,14 +386,14 @@ function buildResponseMoments(
   endUs: number,
   count: number,
 ): readonly RequestMoment[] {
-  const acknowledged = asked
+  const completed = asked
     .flatMap((each) =>
       each.end === null || each.end.atUs >= endUs || each.end.type === 'info' ? [] : [{ each, ...each.end }],
     )
     .sort((a, b) => a.atUs - b.atUs)
     .slice(-count);
-  return acknowledged.map(({ each, atUs, type }, i) => {
-    const before = describeFaults(recording, acknowledged[i - 1]?.atUs ?? 0, atUs);
+  return completed.map(({ each, atUs, type }, i) => {
+    const before = describeFaults(recording, completed[i - 1]?.atUs ?? 0, atUs);
     return { atUs, asked: [each], ...describeResponse(recording, { ...each, atUs, type }, before) };
   });
 }

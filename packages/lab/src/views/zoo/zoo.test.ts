@@ -95,8 +95,8 @@ describe('the story of a failing run', () => {
     const { members, clients } = drawn(last.atUs);
     expect(clients).toContainEqual(expect.objectContaining({ says: 'You said 1 was saved!', mood: 'protests' }));
     // The other replicas keep the write, so the picture marks their copies.
-    const membersWithCopy = members.flatMap(({ log }) => log.filter(({ text }) => text === last.lost));
-    expect(new Set(membersWithCopy.map(({ isLost }) => isLost))).toEqual(new Set([true]));
+    const copies = members.flatMap(({ log }) => log.filter(({ text }) => text === last.lost));
+    expect(new Set(copies.map(({ isLost }) => isLost))).toEqual(new Set([true]));
   });
 
   test('draws a replica as stopped from the moment at which it notices a contradiction', async () => {

@@ -139,8 +139,8 @@ export class FileDisk implements Disk {
     if (this.#loss !== null || this.#closed) return Promise.resolve(false);
     const identity = { ...this.identity, ...update };
     this.identity = identity;
-    const predecessors = this.#tails.get(IDENTITY_FILE) ?? Promise.resolve();
-    const isWritten = predecessors
+    const previousWrite = this.#tails.get(IDENTITY_FILE) ?? Promise.resolve();
+    const isWritten = previousWrite
       .then(async () => {
         // If another directory has taken this path, the write would overwrite its identity.
         if (!(await this.#watch.isInPlace())) return false;

@@ -52,10 +52,10 @@ class Candidate {
       if (number === null) await closeServer(server);
     }
     if (number === null) return null;
-    const ownLock = this.#path(number);
+    const lockPath = this.#path(number);
     return {
       release: async () => {
-        await unlink(ownLock).catch(() => undefined); // The directory may be gone.
+        await unlink(lockPath).catch(() => undefined); // The directory may be gone.
         await closeServer(server);
       },
     };
@@ -66,27 +66,27 @@ class Candidate {
     for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
       const before = await this.#listNumbers();
       if (await this.#isHeldByOther(before, 0)) return null;
-      const ownLock = Math.max(0, ...before) + 1;
+      const ownNumber = Math.max(0, ...before) + 1;
       try {
-        await link(join(this.#directory, this.#tempName), this.#path(ownLock));
+        await link(join(this.#directory, this.#tempName), this.#path(ownNumber));
       } catch (error) {
         if ((error as NodeJS.ErrnoException).code === 'EEXIST') continue;
         throw error;
       }
       // Another process may have read the directory before this socket had its number.
       const after = await this.#listNumbers();
-      if (await this.#isHeldByOther(after, ownLock)) {
-        await unlink(this.#path(ownLock));
+      if (await this.#isHeldByOther(after, ownNumber)) {
+        await unlink(this.#path(ownNumber));
         return null;
       }
-      for (const dead of after) if (dead !== ownLock) await unlink(this.#path(dead)).catch(() => undefined);
-      return ownLock;
+      for (const dead of after) if (dead !== ownNumber) await unlink(this.#path(dead)).catch(() => undefined);
+      return ownNumber;
     }
     return null;
   }
 
-  async #isHeldByOther(numbers: readonly number[], ownLock: number): Promise<boolean> {
-    for (const number of numbers) if (number !== ownLock && (await this.#isAlive(number))) return true;
+  async #isHeldByOther(numbers: readonly number[], ownNumber: number): Promise<boolean> {
+    for (const number of numbers) if (number !== ownNumber && (await this.#isAlive(number))) return true;
     return false;
   }
 

@@ -304,7 +304,7 @@ function snapshotFiles(files: Files): () => void {
   return () => {
     for (const [object, saved] of fields) Object.assign(object, saved);
     for (const [folder, children] of folders) folder.contents = { ...children };
-    files.streams = streams.map((saved) => saved && Object.assign(...saved));
+    files.streams = streams.map((savedStream) => savedStream && Object.assign(...savedStream));
     files.nameTable = [...nameTable];
   };
 }

@@ -191,9 +191,9 @@ export class Lua {
     this.#withBytes(`${PRELUDE}=redis\0`, (at) =>
       c._luaL_loadbuffer(this.#state, at, PRELUDE.length, at + PRELUDE.length),
     );
-    const callback = c.addFunction(() => this.#onCall(), 'ii');
+    const onCallPointer = c.addFunction(() => this.#onCall(), 'ii');
     const imported = c.addFunction((state) => {
-      c._lua_pushcclosure(state, callback, 1);
+      c._lua_pushcclosure(state, onCallPointer, 1);
       return 1;
     }, 'ii');
     c._lua_pushcclosure(this.#state, imported, 0);

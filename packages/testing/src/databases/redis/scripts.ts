@@ -11,11 +11,11 @@ export const SCRIPTS: Commands<SessionCall> = {
   evalsha: [-3, (call, sha, ...args) => evaluate(call, splitKeysAndArguments(args), sha.toLowerCase())],
   script: [
     -2,
-    (call, input, ...args) => {
-      const action = input.toLowerCase();
+    (call, subcommand, ...args) => {
+      const action = subcommand.toLowerCase();
       if (action === 'load') return args.length === 1 ? load(call, args[0] as string) : failArity('script|load');
       if (action === 'exists') return args.map((sha) => Number(call.scripts.has(sha.toLowerCase())));
-      if (action !== 'flush') throwNotSimulated(`The Redis command SCRIPT ${input.toUpperCase().slice(0, 40)}`);
+      if (action !== 'flush') throwNotSimulated(`The Redis command SCRIPT ${subcommand.toUpperCase().slice(0, 40)}`);
       call.scripts.clear();
       return OK;
     },

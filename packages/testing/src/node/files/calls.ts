@@ -173,11 +173,11 @@ function truncate(context: Context, path: unknown, length: unknown = 0): Steps {
 function* copyFile(context: Context, source: unknown, destination: unknown, given: unknown): Steps {
   const { kernel } = context;
   const [from, to] = [parsePath(source, 'src'), parsePath(destination, 'dest')];
-  const openMode = parseInteger(given ?? 0, 'mode', 0, 7);
-  if ((openMode & constants.COPYFILE_FICLONE_FORCE) !== 0) {
+  const copyMode = parseInteger(given ?? 0, 'mode', 0, 7);
+  if ((copyMode & constants.COPYFILE_FICLONE_FORCE) !== 0) {
     throw new NotSimulated('COPYFILE_FICLONE_FORCE', 'the disk cannot share bytes between files');
   }
-  const isExclusive = (openMode & constants.COPYFILE_EXCL) !== 0;
+  const isExclusive = (copyMode & constants.COPYFILE_EXCL) !== 0;
   try {
     const bytes = yield* readFile(context, from, null);
     if (!isExclusive && kernel.resolve(from) === kernel.resolve(to)) return;

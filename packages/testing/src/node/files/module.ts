@@ -108,9 +108,9 @@ function rethrow(error: unknown): void {
 /** Returns a subclass of Node's stream class that uses the simulated `fs`. Some packages call it without `new`. */
 function createStreamClass(name: 'ReadStream' | 'WriteStream', fs: Exports): FsFunction {
   const RealStream = real[name];
-  function Stream(this: unknown, path: unknown, rawArguments: unknown): unknown {
-    if (!(this instanceof Stream)) return Reflect.construct(Stream, [path, rawArguments]);
-    const options = parseOptions(rawArguments);
+  function Stream(this: unknown, path: unknown, rawOptions: unknown): unknown {
+    if (!(this instanceof Stream)) return Reflect.construct(Stream, [path, rawOptions]);
+    const options = parseOptions(rawOptions);
     const { fd } = options;
     if (fd instanceof FileHandle && options['fs']) {
       throw nodeError('ERR_METHOD_NOT_IMPLEMENTED', 'The FileHandle with fs method is not implemented');

@@ -101,9 +101,9 @@ export class SafetyChecker {
     const excess = chargedAttempts - job.attempts.filter((attempt) => !isUncharged(attempt)).length;
     if (excess <= (this.#overcharges.get(job) ?? 0)) return;
     this.#overcharges.set(job, excess);
-    const total = [...this.#overcharges.values()].reduce((explanation, count) => explanation + count, 0);
+    const total = [...this.#overcharges.values()].reduce((sum, count) => sum + count, 0);
     const lostWorkers = this.#model.findLostIncarnations();
-    const allowedOvercharges = lostWorkers.reduce((explanation, { concurrency }) => explanation + concurrency, 0);
+    const allowedOvercharges = lostWorkers.reduce((sum, { concurrency }) => sum + concurrency, 0);
     if (total <= allowedOvercharges && excess <= lostWorkers.length) return;
     const explanation = `That makes ${total} wrong charges, and ${lostWorkers.length} lost workers explain ${allowedOvercharges}`;
     this.#violate('Q3', job, `was charged ${chargedAttempts} attempts, which is ${excess} too many. ${explanation}`);

@@ -189,7 +189,7 @@ export class ToldRevisions {
     const open = this.#getWatch(watch);
     const { member, through: previousRevision } = open;
     /** The changes after `previousRevision`, grouped by revision. */
-    const report: ToldChange[][] = [];
+    const changesByRevision: ToldChange[][] = [];
     let last = previousRevision;
     for (const change of changes) {
       const { revision } = change;
@@ -199,12 +199,12 @@ export class ToldRevisions {
         this.#onViolation('Watch', `${member} tells a watch of revision ${revision}${explanation}`);
       }
       last = revision;
-      const all = report[revision - previousRevision - 1];
-      if (all === undefined) report[revision - previousRevision - 1] = [change];
+      const all = changesByRevision[revision - previousRevision - 1];
+      if (all === undefined) changesByRevision[revision - previousRevision - 1] = [change];
       else all.push(change);
     }
     for (let revision = previousRevision + 1; revision <= through; revision++) {
-      this.#checkRevision(member, revision, report[revision - previousRevision - 1] ?? []);
+      this.#checkRevision(member, revision, changesByRevision[revision - previousRevision - 1] ?? []);
     }
     open.through = Math.max(previousRevision, through);
     this.#noteRevision(member, through);

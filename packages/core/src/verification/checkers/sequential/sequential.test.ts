@@ -187,18 +187,18 @@ describe('sequential consistency', () => {
     let draws = 0;
     const pick = (bound: number): number => scaled(draw(1, 0, 0, draws++), bound);
     const log: (readonly [string, number])[] = [];
-    const counts = [0, 0, 0, 0, 0];
+    const seenUpTo = [0, 0, 0, 0, 0];
     const operations = Array.from({ length: 10_000 }, (_, at): OperationTuple => {
       const process = pick(5);
       const key = `k${pick(3)}`;
       if (pick(3) === 0) {
         log.push([key, at]);
-        counts[process] = log.length;
+        seenUpTo[process] = log.length;
         return [process, 'write', at, key];
       }
-      const from = counts[process] ?? 0;
-      counts[process] = Math.min(log.length, from + pick(5));
-      return [process, 'read', log.slice(0, counts[process]).findLast(([name]) => name === key)?.[1] ?? null, key];
+      const from = seenUpTo[process] ?? 0;
+      seenUpTo[process] = Math.min(log.length, from + pick(5));
+      return [process, 'read', log.slice(0, seenUpTo[process]).findLast(([name]) => name === key)?.[1] ?? null, key];
     });
     expect(checkSequential(sequentialHistory(...operations))).toMatchObject({ result: 'valid' });
   });

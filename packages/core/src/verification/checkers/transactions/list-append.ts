@@ -165,12 +165,12 @@ export class ListAnalysis {
       } else if (!isPrefix) {
         agreed = false;
         this.#findings.add('incompatible-order', () => {
-          const readText = [read, longest].map(({ transaction, elements }) => {
+          const readTexts = [read, longest].map(({ transaction, elements }) => {
             return describeRead(interned, transaction, key, formatList(interned, elements));
           });
           return acyclicAnomaly(
             [read.transaction, longest.transaction],
-            `${readText.join(', and ')}: neither is a prefix of the other.`,
+            `${readTexts.join(', and ')}: neither is a prefix of the other.`,
           );
         });
       }

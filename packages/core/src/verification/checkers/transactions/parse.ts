@@ -145,11 +145,11 @@ function inferType(operations: readonly RecordedOperation[]): TransactionHistory
         readsLists ||= Array.isArray(value);
         continue;
       }
-      const parsed = f === 'append' ? 'list-append' : 'register';
-      if (type !== null && type !== parsed) {
+      const impliedType = f === 'append' ? 'list-append' : 'register';
+      if (type !== null && type !== impliedType) {
         throw malformedOperation(operation, 'mixes append with w: check the two kinds as two histories');
       }
-      type = parsed;
+      type = impliedType;
     }
   }
   return type ?? (readsLists ? 'list-append' : 'register');

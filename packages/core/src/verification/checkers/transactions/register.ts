@@ -103,16 +103,16 @@ export class RegisterAnalysis {
     const interned = this.#interned;
     const writer = this.#findWriter(element);
     if (writer === transaction) return;
-    const readText = (): string => describeRead(interned, transaction, key, formatElement(interned, element));
+    const describe = (): string => describeRead(interned, transaction, key, formatElement(interned, element));
     if (writer === null) {
-      this.#findings.add('thin-air-read', () => acyclicAnomaly([transaction], `${readText()}, which nobody wrote.`));
+      this.#findings.add('thin-air-read', () => acyclicAnomaly([transaction], `${describe()}, which nobody wrote.`));
     } else if (writer.outcome === 'fail') {
       this.#findings.add('G1a', () =>
-        acyclicAnomaly([writer, transaction], `${readText()}, which ${describeTransaction(writer)} wrote and failed.`),
+        acyclicAnomaly([writer, transaction], `${describe()}, which ${describeTransaction(writer)} wrote and failed.`),
       );
     } else if (!interned.isFinal[element]) {
       const sentence = `which ${describeTransaction(writer)} overwrote itself before it was done`;
-      this.#findings.add('G1b', () => acyclicAnomaly([writer, transaction], `${readText()}, ${sentence}.`));
+      this.#findings.add('G1b', () => acyclicAnomaly([writer, transaction], `${describe()}, ${sentence}.`));
     }
   }
 

@@ -119,16 +119,16 @@ export class PbftInvariants extends Archived {
   /** Called after each step of a member, so it must be cheap when nothing has changed. */
   onStatus(member: number, status: PbftHostStatus, lies: number): void {
     const { view, stable, transfers, malformedFrames, highest, executed } = status;
-    const previous = this.#incarnationCounts.get(member) ?? {};
+    const lastCounts = this.#incarnationCounts.get(member) ?? {};
     const isUnchanged =
-      view === previous.views &&
-      stable === previous.checkpoints &&
-      transfers === previous.transfers &&
-      malformedFrames === previous.malformedFrames &&
-      lies === previous.lies;
+      view === lastCounts.views &&
+      stable === lastCounts.checkpoints &&
+      transfers === lastCounts.transfers &&
+      malformedFrames === lastCounts.malformedFrames &&
+      lies === lastCounts.lies;
     if (!isUnchanged) {
       const currentCounts = { views: view, checkpoints: stable, transfers, malformedFrames, lies };
-      for (const name of PER_INCARNATION_COUNTERS) this.#count(name, currentCounts[name] - (previous[name] ?? 0));
+      for (const name of PER_INCARNATION_COUNTERS) this.#count(name, currentCounts[name] - (lastCounts[name] ?? 0));
       this.#incarnationCounts.set(member, currentCounts);
     }
     if (this.isCorrect(member) && highest > Math.max(stable, executed) + this.#window)
