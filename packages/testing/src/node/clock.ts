@@ -166,7 +166,7 @@ interface TimerOptions {
   readonly args: never[];
   readonly afterUs: number;
   readonly repeats?: boolean;
-  /** Whether the timer is a timeout for another operation. */
+  /** Whether the timer limits the duration of another operation, as `AbortSignal.timeout` does. */
   readonly isLimit?: boolean;
 }
 
@@ -193,6 +193,7 @@ class Timer {
       throw invalidTypeError('callback', 'of type function', options.callback);
     this.#host = host;
     this.#options = options;
+    // Timers are reported at the source line that set them (`host.here()`). Immediates are not reported.
     this.#reportAction = options.afterUs === TICK_US ? null : host.here();
     this.refresh();
   }

@@ -30,7 +30,7 @@ import { createNavigator, createOsFunctions, createV8Module } from './statistics
 import { ThreadPool } from './thread-pool.ts';
 import { createCompressionStreams, createWebAssembly, createZlibModule } from './zlib-and-wasm.ts';
 
-/** Modules without I/O. All processes get the real ones, and realms isolate each process's changes to them. */
+/** Modules without I/O. All processes get the real ones; each process's `Realm` isolates its changes to them. */
 const PURE_MODULES = new Set([
   'assert',
   'assert/strict',
@@ -63,6 +63,7 @@ const BLOCKING = { wait: notSimulated('Atomics.wait'), waitAsync: notSimulated('
 
 /** The modules whose classes are watched for changes. */
 const watchedModules = new Set<string>();
+/** Whether the real process's built-ins have been patched, which is done once. */
 let isPrepared = false;
 
 export interface System {
@@ -223,8 +224,8 @@ function createBuiltinLoader(simulated: Readonly<Record<string, () => unknown>>)
 }
 
 /**
- * Makes the exposed-state function run in its own realm, because it is called between events, when another may be
- * current.
+ * Makes the function passed to `polder.expose` run in its process's realm. It is called between events, when another
+ * realm may be current.
  */
 function bindToRealm(realm: Realm, polder: Simulator): Simulator {
   return {

@@ -82,7 +82,7 @@ function threeNodes(
 
 const askWorkload = direct('asking', 'none', () => ({ f: 'ask', key: 'k', value: 7 }));
 
-/** Runs a seed in which clients only send `runAskWorkload`. */
+/** Runs one seed in which clients send only `ask` operations. */
 function runAskWorkload(program: NodeProgram, ...faults: FaultSource[]): Promise<RunReport> {
   return record(threeNodes(program, askWorkload, ...faults), 1);
 }
@@ -91,14 +91,14 @@ describe('the examples for Maelstrom run unchanged', () => {
   test.each([
     ['broadcast', broadcast, createSetWorkload('broadcast', 'message', 'messages')],
     ['g-set', growOnlySet, createSetWorkload('add', 'element', 'value')],
-  ])('%s reaches everyone although messages are lost', async (_name, program, workload) => {
+  ])('%s reaches every node despite message loss', async (_name, program, workload) => {
     const report = await run(threeNodes(program, workload, network.lossy()).check(containsOldElements), { seeds: 2 });
     expect(report.violations).toEqual([]);
     expect(report.operations.ok).toBeGreaterThan(1_000);
     expect(report.frames.lost).toBeGreaterThan(0);
   });
 
-  test('unique-ids gives no id twice, unless a node crashes and forgets its count', async () => {
+  test('unique-ids generates no duplicates, unless a node crashes and forgets its count', async () => {
     const ids = threeNodes(
       uniqueIds,
       direct('ids', 'none', () => ({ f: 'generate', key: '', value: null })),

@@ -12,6 +12,7 @@ interface Exchange {
    */
   from: { readonly address: string | undefined; readonly port: number | undefined } | null;
   readonly callSite: CallSite;
+  /** The request's method and path. */
   readonly line: string;
   readonly request: Message;
   response: Message | null;

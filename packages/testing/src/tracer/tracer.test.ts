@@ -27,7 +27,7 @@ import { SourceLines } from './source-lines.ts';
 const folder = temporaryDirectory();
 let programCount = 0;
 
-/** The first line of `source` is empty, so the code begins in line 2. */
+/** Creates a scenario that runs `source`. Its first line is empty, so the code begins in line 2. */
 async function createScenario<State>(source: string, options: Partial<ProgramOptions<State>> = {}) {
   const file = join(folder, `${++programCount}.mjs`);
   await writeFile(file, source);
@@ -67,7 +67,7 @@ const tickets = (members: number) =>
   createScenario(TICKETS, { members, operation: async (_, { fetch }) => (await fetch('http://member-1/next')).text() });
 
 describe('the story of a program', () => {
-  it('names requests, files, timers, printed lines and losses, each with its line', async () => {
+  it('lists requests, files, timers, output and lost writes, each with its source line', async () => {
     const unique = check('Unique', (history) => {
       const given = history.filter(({ type }) => type === 'ok').map(({ value }) => value);
       return { result: new Set(given).size < given.length ? 'invalid' : 'valid', sentence: 'twice' };
@@ -82,7 +82,7 @@ describe('the story of a program', () => {
     expect(story).toMatch(/p:7 +await writeFile\('last', ticket\);/);
   });
 
-  it('changes nothing in the run, and a run without a story captures no stack traces', async () => {
+  it('recording a story does not change the run, and other runs capture no stack traces', async () => {
     const faulty = (await tickets(2)).faults(crash(), network.any());
     const stackSpy = vi.spyOn(SourceLines.prototype, 'here');
     for (const seed of [1, 2, 3]) {
@@ -96,7 +96,7 @@ describe('the story of a program', () => {
     stackSpy.mockRestore();
   });
 
-  it('keeps the value of an operation in the middle of long data, also in narrow lines', async () => {
+  it('keeps an operation’s value visible when long data is truncated, even at a narrow width', async () => {
     const source = `
       import { createServer } from 'node:http';
       const filler = Array.from({ length: 900 }, (_, i) => 'x' + i);
@@ -223,7 +223,7 @@ describe('a program that exposes its state and marks coverage points', () => {
     expect(await findStory(await gossip({ always }))).toMatch(/receives GET \/2 from member 2, adds "2" to its state/);
   });
 
-  it('lets a search report the situations that it never reached', async () => {
+  it('a campaign reports the coverage points that it never reached', async () => {
     const withCoverage = (await gossip({})).sometimes('start', counted('a start')).sometimes('end', counted('an end'));
     const report = await run(withCoverage, { seeds: 2 });
     expect([report.counts, unseen(report)]).toEqual([{ 'a start': 4 }, ['end']]);

@@ -20,12 +20,12 @@ export interface StreamOptions extends FirstValues {
    */
   readonly maxStates?: number;
   /**
-   * How many other operations on its key may return while an operation stays open, before the checker ignores that
-   * operation's result. The verdict can then be `unknown` at best. The limit bounds memory, because the checker retains
-   * state while a result is pending. Default: 100,000.
+   * Maximum number of other operations on the same key that may return while one operation is pending. Beyond it, the
+   * checker ignores the pending operation's result, so the verdict is `unknown` at best. The limit bounds memory,
+   * because the checker retains state while a result is pending. Default: 100,000.
    */
   readonly maxOpenReturns?: number;
-  /** As for `checkLinearizable`. */
+  /** The minimum number of successful operations for a `valid` verdict, as for `checkLinearizable`. */
   readonly minimumOk?: number;
   readonly where?: Where;
 }

@@ -3,7 +3,10 @@ import { describe, expect, it } from 'vitest';
 import { Explorer, explore } from './explorer.ts';
 import type { Model } from './model.ts';
 
-/** A random state machine. `edges[s]` has the successor of state s for each action, or null. */
+/**
+ * A random state machine. `edges[s]` has the successor of state s for each action, or null. State `bad` violates the
+ * invariant, and state `goal` satisfies the `sometimes` condition.
+ */
 interface Machine {
   readonly initial: readonly number[];
   readonly edges: readonly (readonly (number | null)[])[];
@@ -69,7 +72,7 @@ describe('explore', () => {
     );
   });
 
-  it('finds a violation exactly if a naive search does, with a shortest replayable path (E3, E4)', () => {
+  it('finds a violation if and only if a naive search does, with a shortest replayable path (E3, E4)', () => {
     fc.assert(
       fc.property(machines, (machine) => {
         const depth = naiveDepths(machine).get(machine.bad);
@@ -104,7 +107,7 @@ describe('explore', () => {
   });
 });
 
-/** A model that counts up to `end`, where only a self-loop remains. */
+/** A model that counts up to `end`, where only a self-loop remains. The value `broken` violates its invariant. */
 function counter(end: number, broken = -1): Model<number, 'count' | 'stand'> {
   return {
     initial: () => [0],

@@ -54,7 +54,7 @@ export interface Reached<State, Action> extends Walk<State, Action> {
 
 /** The result of an exploration. */
 export interface Exploration<State, Action> {
-  /** Number of different states. If the model has representatives, states that differ only by a renaming count once. */
+  /** Number of distinct states. With symmetry reduction, states that differ only by a renaming count once. */
   readonly states: number;
   /** Number of tried actions that led to a state, known or new. */
   readonly transitions: number;

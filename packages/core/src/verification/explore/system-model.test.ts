@@ -32,6 +32,7 @@ class Elector implements Replica<Message> {
   readonly #members: readonly number[];
   readonly #outbox: Outbox<Message>;
   #votedFor = 0;
+  /** Sequence number of the latest write. A message sent with `after: mark` is held until that write is durable. */
   #mark = 0;
   #grants: number[] = [];
 

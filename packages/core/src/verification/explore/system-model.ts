@@ -15,8 +15,8 @@ const NONE = -1;
 type Budget = (typeof BUDGETS)[number];
 
 /**
- * The state of the whole system. Each number is the id of a local state, a set of facts or an envelope; see
- * `LocalStates` and `Facts`.
+ * The state of the whole system. Each number is the id of a member's local state, a set of facts (past events that
+ * invariants need) or an envelope (a message with sender and receiver); see `LocalStates` and `Facts`.
  */
 export interface SystemState {
   /** The local state of each member, in the order of the system's members. */
@@ -24,6 +24,7 @@ export interface SystemState {
   readonly facts: number;
   /** The envelopes in flight, in ascending order. The same envelope may occur more than once. */
   readonly network: readonly number[];
+  /** How much of each bound the path to this state has used. */
   readonly spent: Readonly<Record<Budget, number>>;
   /**
    * How many members have acted or received something. Only symmetric systems count this, to decide who may act next.
@@ -131,7 +132,8 @@ export class SystemModel<Message> implements Model<SystemState, SystemAction> {
     }
     const before = defined(state.members[member], 'a member has a local state');
     const { local, sends } = this.#locals.step(before, this.#toEvent(state, action));
-    // A message that changes nothing now stays in flight and may still arrive later, so no behaviour is missed.
+    // Skip a delivery that has no effect in this state. The message stays in flight and may arrive later, so no
+    // behaviour is missed.
     if (local === before && sends.length === 0) return null;
     const members = local === before ? state.members : state.members.map((each, i) => (i === member ? local : each));
     return {

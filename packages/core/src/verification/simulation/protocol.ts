@@ -25,8 +25,8 @@ export interface Process<Status> {
   /** Called with an operator's command. The process ignores commands that its protocol does not know. */
   onControl(command: Control): void;
   /**
-   * Ends a batch of events (a "turn"): the process finishes handling them and emits its effects. It can be saved
-   * between turns.
+   * Ends a batch of events: the process finishes handling them and emits its effects. Its state can be saved between
+   * two batches.
    */
   turn(): void;
   status(): Status;
@@ -68,7 +68,7 @@ export interface Environment<Outcome> {
   readonly stop: (error: Error) => void;
   /** Called before each activity, and with null when a callback has returned. */
   readonly onActivity?: (activity: Activity | null) => void;
-  /** Whether a story of this run is being recorded. Otherwise there is no need to report actions. */
+  /** Whether a story (a step-by-step failure report) is being recorded. If not, the process need not report actions. */
   readonly isTold?: () => boolean;
 }
 
@@ -126,7 +126,7 @@ export interface Protocol<Types extends ProtocolTypes> {
   readonly askedMembers?: number;
   /** Members that random faults never stop, pause or damage. Their links can still break. Default: none. */
   readonly reliable?: readonly number[];
-  /** Notes for the summary of a campaign, about bugs that no campaign with this protocol can find. Default: none. */
+  /** Notes for the campaign summary about kinds of bugs that cannot be found with this protocol. Default: none. */
   readonly blindSpots?: readonly string[];
   /** How many members may have their disks damaged in one run; default: a minority. */
   readonly damagedMembers?: number;
@@ -142,7 +142,7 @@ export interface Protocol<Types extends ProtocolTypes> {
   readonly damage?: (frame: Uint8Array, word: number) => Uint8Array | null;
   /**
    * The version of the fault model; default: 1, under which seeds of earlier releases give the same runs. With 2,
-   * `crash` and `blackout` also aim at critical moments, and no delay outlasts the fault that caused it.
+   * `crash` and `blackout` also target critical moments, and slow disk operations speed up again when their fault ends.
    */
   readonly faultRules?: 1 | 2;
   /** Lets reports show messages and states. Without it, they show only the kinds of messages and which member leads. */
@@ -166,7 +166,7 @@ export interface Protocol<Types extends ProtocolTypes> {
    * not `ready` in between. Default: no, the simulation replaces the process immediately.
    */
   readonly stopsGracefully?: boolean;
-  /** Whether a run can be saved between two events. Default: yes. Asynchronous code cannot. */
+  /** Whether a run can be saved between two events. Default: yes. Runs of asynchronous code cannot be saved. */
   readonly canBeSaved?: boolean;
   /** Explores every order of events within small bounds. */
   readonly explore?: (bounds: ExplorationBounds) => ExplorationReport;

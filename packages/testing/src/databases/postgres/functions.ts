@@ -77,7 +77,8 @@ const MULTIPLEXING = [
       is_pinned := is_pinned is true or pg_current_xact_id_if_assigned() is not null;
     end`,
   ),
-  // Returns the unique columns of the locked tables, or no row if a table runs code that a replay may not reproduce.
+  // Returns the unique columns of the locked tables. Returns no row if a table has triggers, rules or defaults that may
+  // behave differently when the transaction is replayed.
   defineHelper(
     'keys() returns setof json',
     `declare used oid[] := array(select c.oid from ${OWN_LOCKS} and mode <> 'AccessShareLock');

@@ -146,7 +146,7 @@ it.each([
   expect(last).toContain(why);
 });
 
-it('rejects a block that commits and then waits for a lock, instead of running it twice', async () => {
+it('rejects a DO block that commits and then waits for a lock, instead of running it twice', async () => {
   const block = 'do $$ begin insert into kept values (7); commit; update shows set id = id; end $$';
   const lines = await runConversation('statements', { sql: `begin; update shows set id = id\n${block}` });
   expect(lines.at(-1)).toContain('NotSimulated: A procedure or a transaction that may have committed');
@@ -213,7 +213,7 @@ it('reports the line that waits for a lock', async () => {
   expect(story).not.toMatch(/bytes|\\0/);
 });
 
-it('lists the races that a search cannot find in its report', async () => {
+it('the campaign report lists the races that the simulation cannot find', async () => {
   const replicas = await program(CONVERSATIONS, { members: 1, hosts: { db }, operation: () => null });
   const { evidence } = await run(scenario({ replicas, faultPhaseUs: seconds(0.1) }), { seeds: 2 });
   expect(evidence?.blindSpots).toEqual([expect.stringContaining('races under SERIALIZABLE')]);

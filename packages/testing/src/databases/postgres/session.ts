@@ -1,4 +1,7 @@
-/** One connection: its socket, its pending messages and its PostgreSQL session state. */
+/**
+ * One connection: its socket, its pending messages and its PostgreSQL session state. All sessions share one embedded
+ * PostgreSQL backend, the "engine".
+ */
 import type { Socket } from 'node:net';
 import type { ReportAction } from '../../runtime/host.ts';
 import {
@@ -18,7 +21,10 @@ export interface Statement {
   readonly values: readonly (Buffer | null)[];
 }
 
-/** A message from the client, with a callback that reports story actions at the source line that sent it. */
+/**
+ * A message from the client. `did` records an action in the story (the report of a failed run), attributed to the
+ * source line that sent the message.
+ */
 export interface Received extends Message {
   readonly did: ReportAction | null;
 }
@@ -200,7 +206,7 @@ export class Session {
   }
 }
 
-/** Returns a statement and its outcome as a story action. */
+/** Describes a statement and its outcome for the story (the report of a failed run). */
 export function toStoryAction({ text, values }: Statement, responses: readonly Message[]) {
   const valueText = (value: Buffer | null): string => value?.toString() ?? 'null';
   const given = values.map((value, index) => `$${index + 1} = ${valueText(value)}`).join(', ');

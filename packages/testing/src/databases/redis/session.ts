@@ -138,7 +138,7 @@ export const CONNECTION: Commands<SessionCall> = {
 
 // ── The handshake ─────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** The `INFO` lines that clients check at startup. */
+/** The response to `INFO`, limited to the lines that clients check at startup. */
 const INFO = [
   ...['# Server', `redis_version:${VERSION}`, 'redis_mode:standalone', ''],
   ...['# Memory', 'maxmemory:0', 'maxmemory_policy:noeviction', ''],

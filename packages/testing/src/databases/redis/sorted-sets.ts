@@ -18,6 +18,7 @@ import { double, fail, formatNumber, NONE, type Reply } from './resp.ts';
 /** Whether the bounds of a range are ranks, scores or member names. */
 type RangeKind = 'rank' | 'score' | 'lex';
 
+/** Each entry is `[arity, handler]`. As in Redis, the arity includes the command name, and -n means at least n. */
 export const SORTED_SETS: Commands = {
   zadd: [-4, add],
   zincrby: [4, (call, key, step, member) => add(call, key, 'incr', step, member)],

@@ -19,6 +19,7 @@ import { fail, OK, type Reply, status } from './resp.ts';
 /** The expiry options: in seconds or milliseconds, and relative or as Unix time. */
 const EXPIRY_OPTIONS = ['ex', 'px', 'exat', 'pxat'];
 
+/** Each entry is `[arity, handler]`. As in Redis, the arity includes the command name, and -n means at least n. */
 export const STRINGS: Commands = {
   get: [2, ({ db }, key) => db.get(key, 'string') ?? null],
   mget: [-2, ({ db }, ...keys) => keys.map((key) => getStringValue(db.find(key)))],

@@ -43,11 +43,11 @@ describe('TypeScript', () => {
     expect(output).toBe(`[ 'User' ] default 1 true`);
   });
 
-  it('is an ES module if it says `export {}`', async () => {
+  it('a file is an ES module if it contains `export {}`', async () => {
     expect(await runProject({ 'main.ts': 'console.log(await (1 as number));\nexport {};' })).toBe('1');
   });
 
-  it('is rejected before the search if it does not compile, with file and line', async () => {
+  it('a compile error is reported with file and line before any seed runs', async () => {
     await expect(runProject({ 'main.ts': '\nlet a: = 1' })).rejects.toThrow(/Unexpected token \(.*main\.ts:2\)/);
   });
 });
@@ -86,7 +86,7 @@ describe('the option replace', () => {
     'stand-in.ts': `export const hash = (text: string) => text.toUpperCase();`,
   };
 
-  it('is recommended by the error for a native addon', async () => {
+  it('the error for a native addon suggests the `replace` option', async () => {
     expect(await runProject(native)).toContain(`replace: { 'fast-hash': 'stand-in.js' }`);
   });
 

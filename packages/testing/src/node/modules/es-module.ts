@@ -2,13 +2,13 @@
 import type { ModuleHooks, ModuleRecord, Reference } from './es-transform.ts';
 
 type Listener = (value: unknown) => void;
-/** Calls the listener with the value of an export once it has one, and after each change. */
+/** Subscribes a listener to an export. The listener is called when the export is initialized, and after each change. */
 type Binding = (listener: Listener) => void;
 
 /** What an ES module can import. */
 export interface Importable {
   readonly namespace: object;
-  /** Creates the modules that this one imports. */
+  /** Recursively instantiates this module and its imports, and appends the new ES modules to `created`. */
   instantiate(created: EsModule[]): void;
   /** Runs the module and its dependencies, once. Returns a promise if one of them has a top-level `await`. */
   evaluate(): Promise<void> | undefined;

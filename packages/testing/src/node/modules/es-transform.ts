@@ -28,9 +28,9 @@ export interface Reference {
 export interface ModuleRecord {
   /** The specifiers of static imports, in the order of evaluation. */
   readonly requests: readonly string[];
-  /** The imported bindings, by the index that `write` takes. */
+  /** The imported bindings, by the index that `ModuleHooks.link`'s `write` takes. */
   readonly imports: readonly Reference[];
-  /** Each export is a re-export, or the index that `read` takes. */
+  /** Maps each exported name to a re-export, or to the index that `ModuleHooks.link`'s `read` takes. */
   readonly exports: ReadonlyMap<string, Reference | number>;
   readonly starExports: readonly string[];
   /** The indexes of exported function declarations, which have a value before the body runs. */

@@ -1,5 +1,5 @@
 /**
- * `node:worker_threads` and `MessageChannel`. Threads take turns event by event and never run in parallel, so data
+ * `node:worker_threads` and `MessageChannel`. Threads are interleaved event by event and never run in parallel, so data
  * races in shared memory cannot occur.
  */
 import { EventEmitter } from 'node:events';

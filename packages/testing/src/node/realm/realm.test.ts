@@ -1,4 +1,7 @@
-/** Members share nothing, runs leave nothing behind, and nothing reveals the real time or real randomness. */
+/**
+ * Tests that simulated processes share no state, that runs leave none behind, and that no API reveals the real time or
+ * real randomness.
+ */
 import { writeFileSync } from 'node:fs';
 import { builtinModules } from 'node:module';
 import { join } from 'node:path';
@@ -8,7 +11,7 @@ import { temporaryDirectory } from '@polder/test-support/directories';
 import { describe, expect, it } from 'vitest';
 import { runProgram } from '../lines.test-support.ts';
 
-/** Loading these prints a deprecation warning. */
+/** All built-in modules, except those that print a deprecation warning when loaded. */
 const MODULES = builtinModules.filter((name) => !/^_|^(?:sys|wasi)$/.test(name));
 
 /**
@@ -68,7 +71,7 @@ async function observeChange(change: string, probe: string, { prelude = '', isLa
 it.each([
   ['assigns', 'object[key] = true'],
   ['defines as non-configurable', 'Object.defineProperty(object, key, { value: true })'],
-])('a property that a program %s on any global or module at startup stays in its process', async (_title, write) => {
+])('a property is private to the process that %s it on a global or module at startup', async (_title, write) => {
   const prelude = `${EVERYTHING} const key = Symbol.for('tainted'); const tainted = () => ${ALL}.filter(([, object]) => Object.hasOwn(object, key)).map(([path]) => path);`;
   const change = `for (const [path, object] of ${ALL}) if (Object.isExtensible(object) && path !== 'process.env') ${write};`;
   const { own, ...others } = await observeChange(change, 'tainted()', { prelude });

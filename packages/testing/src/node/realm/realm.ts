@@ -159,7 +159,8 @@ export class Realm implements Handle {
 
   static #scan(): void {
     findDifferences((object, key, before) => {
-      // Programs have their own `globalThis`. They can modify the real one only by assigning to undeclared variables.
+      // Programs have their own `globalThis`, and can modify the real one only by assigning to undeclared variables.
+      // Any other change to it was made by the real process.
       const isForeign = object === globalThis && (before !== undefined || typeof key === 'symbol');
       if (ranSinceScan.size === 0 || isForeign || properties.get(object)?.has(key)) return;
       const slot = discover(object, key, before);

@@ -12,6 +12,7 @@ import type { RecordedOperation } from '../recorded.ts';
 import { isCausal } from './brute-force.test-support.ts';
 import { type CausalModel, checkCausal } from './index.ts';
 
+/** Causal consistency, causal convergence and causal memory, as defined by Bouajjani et al. (2017). */
 const MODELS: readonly CausalModel[] = ['CC', 'CCv', 'CM'];
 
 /** Parses sessions in the paper's notation: `w x 1` and `r x 1`, where 0 is the initial value. */
@@ -42,13 +43,13 @@ describe('Bouajjani et al., figure 2', () => {
     expect(satisfiedModels(parseSessions('w x 1', 'w x 2, r x 1, r x 2'))).toBe('CC');
   });
 
-  test('(d) all three, though not sequentially consistent', () => {
+  test('(d) CC, CCv and CM, though not sequentially consistent', () => {
     expect(satisfiedModels(parseSessions('w x 1, r y 0, w y 1, r x 1', 'w x 2, r y 0, w y 2, r x 2'))).toBe(
       'CC CCv CM',
     );
   });
 
-  test('(e) none', () => {
+  test('(e) neither CC, CCv nor CM', () => {
     expect(satisfiedModels(parseSessions('w x 1, w y 1', 'r y 1, w x 2', 'r x 2, r x 1'))).toBe('');
   });
 });
@@ -84,7 +85,10 @@ describe('bad patterns', () => {
 
 const steps = fc.record({ process: fc.nat(2), write: fc.boolean(), key: fc.nat(1), pick: fc.nat(5), odd: fc.nat(15) });
 
-/** Generates short histories whose reads return any written value. Some writes are indeterminate or fail. */
+/**
+ * Generates short histories whose reads return any written value. The random `odd` makes some writes fail or have an
+ * unknown outcome.
+ */
 function arbitraryHistories(length: number): fc.Arbitrary<RecordedOperation[]> {
   return fc.array(steps, { minLength: 2, maxLength: length }).map((chosen) => {
     const written: number[][] = [[], []];
@@ -239,7 +243,7 @@ describe('edge cases and inconclusive histories', () => {
     expect(verdict.reason).toContain('raise maxCells');
   });
 
-  test('an unknown write may be seen late, by others before its own process, or never (D6)', () => {
+  test('a write of unknown outcome may become visible late, to other processes first, or never (D6)', () => {
     const late = sequentialHistory(
       [0, 'write', 1, 'x', 'info'],
       [0, 'read', null],

@@ -131,7 +131,7 @@ function layOut(drawing: HistoryDrawing, { rows, leaders, faults, axis }: Excerp
   const builder = new ChartBuilder();
   for (const name of names) builder.lanes.push({ name, type: 'process' });
   const clientLanes = addClientLanes(builder, operations);
-  // Several spans may begin or end at one rank of the axis, and each needs a row.
+  // Several spans may begin or end at the same position on the time axis, and each needs a row.
   const ends = [
     ...spans.flatMap((span) => {
       const start = { item: span, rank: axis.rankOfBoundary(span.fromUs), atUs: span.fromUs };

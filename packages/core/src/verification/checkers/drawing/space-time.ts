@@ -129,7 +129,7 @@ const STATE_STYLES: { readonly [state in MemberState]: readonly [ChartSpan['type
   paused: ['paused', 'fault'],
 };
 
-/** Returns a chart of the last `maxMoments` moments, and the time of each row. */
+/** Returns a chart of the last `maxMoments` arrivals, losses and state changes, and the time of each row. */
 function layOut(drawing: SpaceTimeDrawing, maxMoments: number): { chart: Chart; times: string[]; leftOut: number } {
   const toMoment = (message: DrawnMessage): Moment =>
     message.receivedUs === null

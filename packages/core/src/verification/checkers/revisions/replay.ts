@@ -10,15 +10,17 @@ export type ReplayResult =
   | { readonly type: 'invalid'; readonly states: number; readonly why: string }
   | { readonly type: 'unknown'; readonly states: number; readonly revision: number };
 
-/** A possible state of the store, and the indeterminate writes that led to it, as sorted request names. */
+/**
+ * A possible state of the store. `used` lists the writes of unknown outcome that led to it, as sorted request names.
+ */
 interface CandidateState {
   readonly state: KvState;
   readonly used: readonly string[];
 }
 
 /**
- * Replays a prefix of a history in the order of revisions. The write that created revision r has the sort key 2r, and a
- * read at revision r has 2r + 1, between that write and the next.
+ * Replays a prefix of a history in revision order. The write that created revision r has the sort key 2r, and a read at
+ * revision r has 2r + 1, between that write and the next. A call's `asked` is its request, and `answered` its response.
  */
 export class Replay {
   /** The calls in order of invocation. */

@@ -65,6 +65,7 @@ function someOrderHolds(history: readonly RecordedOperation[], guarantees: reado
   });
 }
 
+/** Random inputs for one operation: `f` selects its function, `pick` the value read, and `odd` its outcome. */
 const steps = fc.record({ process: fc.nat(2), f: fc.nat(7), pick: fc.nat(4), odd: fc.nat(9) });
 
 const valueHistories = fc.array(steps, { minLength: 2, maxLength: 8 }).map((chosen) => {
@@ -104,7 +105,7 @@ const versionHistories = fc
 
 describe('session guarantees against their definitions', () => {
   test(
-    'unique values: a set of guarantees holds exactly if some version order satisfies it',
+    'unique values: a set of guarantees holds if and only if some version order satisfies it',
     () => {
       const seen = { valid: 0, invalid: 0, unknown: 0 };
       fc.assert(
@@ -126,7 +127,7 @@ describe('session guarantees against their definitions', () => {
   );
 
   test(
-    'versions: a guarantee is violated exactly if two operations that it orders have reversed versions',
+    'versions: a guarantee is violated if and only if the versions contradict the order that it requires',
     () => {
       fc.assert(
         fc.property(versionHistories, (history) => {
@@ -223,7 +224,7 @@ describe('edge cases and inconclusive histories', () => {
     }
   });
 
-  test('an unknown write constrains later reads only after it has been read (D6)', () => {
+  test('a write of unknown outcome constrains later reads only after it has been read (D6)', () => {
     expect(
       checkSessions(sequentialHistory([0, 'write', 1, 'x', 'info'], [0, 'read', null], [0, 'read', 1])).result,
     ).toBe('valid');

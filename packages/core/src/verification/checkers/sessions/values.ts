@@ -11,8 +11,8 @@ import {
 } from './model.ts';
 
 /**
- * Edge labels. An edge from a to b means that value a is not newer than value b. `given` edges hold regardless of any
- * guarantee.
+ * Edge labels. An edge from a to b means that value a is not newer than value b. Edges labelled `given` follow from the
+ * history alone, whichever guarantees are checked.
  */
 const LABELS: Readonly<Record<SessionGuarantee | 'given', number>> = {
   'read-your-writes': 1,
@@ -99,7 +99,7 @@ export class ValueOrder {
     return number ?? INITIAL;
   }
 
-  /** Returns an operation that saw a value which nobody else wrote, or null. Callers must check this before `check`. */
+  /** Returns an operation that observed a value which no other operation wrote, or null. Call this before `check`. */
   findThinAirRead(): VersionedOperation | null {
     const found = this.#operations.find((operation) => {
       const { f, outcome, value } = operation;

@@ -7,7 +7,10 @@ import { checkTransactions } from './index.ts';
 
 const KEYS = ['x', 'y'];
 
-/** Generates short transactions whose reads mostly show a prefix of one fixed order of the key's appends. */
+/**
+ * Generates short transactions whose reads mostly show a prefix of one fixed order of the key's appends. `odd`
+ * occasionally corrupts a read, and `mixing` holds the random numbers for shuffling.
+ */
 const listHistories = fc
   .record({
     shapes: fc.array(

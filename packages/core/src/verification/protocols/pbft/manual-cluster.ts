@@ -38,7 +38,9 @@ interface Member {
   pbft: Pbft;
   /** Records that are durable. */
   log: Uint8Array[];
+  /** Records that are not durable yet. `mark` is the write's sequence number. */
   unsynced: { readonly mark: number; readonly bytes: Uint8Array }[];
+  /** Outgoing messages that wait for earlier writes to become durable. */
   held: Send[];
   alive: boolean;
   /** Digests of the batches that this incarnation has executed, by sequence number. */
@@ -249,7 +251,7 @@ export class PbftCluster {
     }
   }
 
-  /** Completes the member's writes unless its disk is slow, and sends the messages that waited for them. */
+  /** Completes the member's writes unless its disk is stalled, and sends the messages that waited for them. */
   #flush(id: number): void {
     const member = this.#member(id);
     while (member.alive && !this.stalledDisks.has(id) && member.unsynced.length > 0) {

@@ -53,7 +53,7 @@ describe('PBFT, the normal case (§4.2)', () => {
     expect(new Set(prepares.map(({ message }) => (message as Vote).digest))).toEqual(new Set([one.prePrepare.digest]));
   });
 
-  it('a member sends nothing before the records on which it is based are durable (PB3)', () => {
+  it('a member sends a message only after the records that it depends on are durable (PB3)', () => {
     const cluster = new PbftCluster(4);
     cluster.stalledDisks.add(1);
     cluster.broadcast(cluster.request(CLIENT, 1, 'x', 1), [1]);

@@ -112,7 +112,7 @@ describe('a plan', () => {
     expect(getVisibility('eventual', 'eventual', 'c', 'b')(50_000)).toBe(1);
   });
 
-  it('reports visibility that never decreases with time or with the number of allowed versions', () => {
+  it('reports visibility that grows monotonically with elapsed time and with tolerated staleness', () => {
     for (const { read, seen } of baseline.visibility) {
       if (read === 'strong') continue;
       for (const [step, share] of seen.entries())
@@ -195,7 +195,7 @@ describe('a plan with faults', () => {
     }
   });
 
-  it('delays a response by the retry interval after a lost frame', () => {
+  it('a lost frame delays the response by the retry interval', () => {
     const report = runPlan({ faults: { ...NO_FAULTS, lossPerMillion: 100_000 }, probes: 0 });
     expect(findRow(report, 'read', 'strong').latency.p99Us).toBeGreaterThan(REGISTER_TIMING.retryUs);
     expect(findRow(baseline, 'read', 'strong').latency.p90Us).toBeLessThan(REGISTER_TIMING.retryUs);

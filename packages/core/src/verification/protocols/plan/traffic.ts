@@ -1,5 +1,6 @@
 /**
- * The clients of a plan. They send requests at random times to the nearest available member, and wait for the answer.
+ * The simulated clients of a plan (a simulation that predicts a deployment's latency, staleness and availability). They
+ * send requests at random times to the nearest available member, and wait for the response.
  */
 import { assert, defined } from '../../../base/assert.ts';
 import { utf8 } from '../../../base/bytes.ts';
@@ -37,10 +38,14 @@ type Action =
   | { readonly type: 'refused'; readonly operation: Operation };
 
 const EMPTY = new Uint8Array(0);
+/** The 32-bit random value at which a latency distribution yields its median. */
 const MEDIAN = 0x80000000;
 const VALUE = utf8('planned');
 
-/** Random streams, separated by purpose, so that an additional draw for one purpose does not change the others. */
+/**
+ * One random stream per purpose, so that an extra random value for one purpose does not change the others. `ways` is
+ * for network latencies.
+ */
 const STREAMS = { arrivals: 1, choices: 2, ways: 3 } as const;
 
 export class Traffic extends Agent<Action> {
@@ -179,6 +184,7 @@ export class Traffic extends Agent<Action> {
     if (outcome.type === 'written') this.#acknowledged.add(key, outcome.tag, nowUs);
     else {
       assert(outcome.type === 'read', 'a plan reads and writes single keys');
+      // How many acknowledged writes this read missed.
       const behind = Math.min(this.#acknowledged.countNewerThan(key, outcome.tag, startedUs), BEHIND_MAX);
       cell.behind[behind] = (cell.behind[behind] ?? 0) + 1;
     }

@@ -34,7 +34,7 @@ function restartAll(cluster: SimulatedCluster): void {
 }
 
 describe('Raft on a slow disk', () => {
-  it.each([1, 3])('an acknowledged write survives if all %i members crash at that moment', (members) => {
+  it.each([1, 3])('a write survives if all %i members crash right after acknowledging it', (members) => {
     for (const seed of SEEDS) {
       const cluster = new SimulatedCluster({ seed, members, diskSpeed: SLOW_DISK });
       for (const value of ['one', 'two']) {
@@ -45,7 +45,7 @@ describe('Raft on a slow disk', () => {
     }
   });
 
-  it('a vote that was sent survives if its voter crashes at that moment (R2)', () => {
+  it('a vote survives if the voter crashes right after sending it (R2)', () => {
     for (const seed of SEEDS) {
       const cluster = new SimulatedCluster({ seed, members: 3, diskSpeed: SLOW_DISK });
       let voter = 0;
@@ -168,7 +168,7 @@ describe('Raft after a disk failure or a lost leader', () => {
     expect(appliedLater).toBeGreaterThan(0);
   });
 
-  it('a forwarded write that the leader appended is applied, but is Unknown if no response comes (R23)', () => {
+  it('a forwarded write whose response is lost is reported as Unknown, although it is applied (R23)', () => {
     const cluster = new SimulatedCluster({ seed: 1, members: 3 });
     expect(write(cluster, 'before')).toBe(true);
     cluster.run(100_000);

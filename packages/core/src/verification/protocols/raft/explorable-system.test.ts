@@ -81,7 +81,8 @@ describe('state-space reductions are sound', () => {
     for (const [notices, bounds, maxDepth] of [
       [false, { timeouts: 1, proposals: 1, persists: 'delayed' }, 40],
       [true, { timeouts: 1, crashes: 1 }, 40],
-      // Two elections with term notices have a million states in total, hence the depth limit.
+      // With `notices` (rejections that only announce a later term), two elections have a million states in total,
+      // hence the depth limit.
       [true, { timeouts: 2 }, 13],
     ] as const) {
       const system = raftSystem({ notices });
@@ -152,7 +153,7 @@ describe('the explorer finds a broken rule', () => {
     expect(exploreSystem(raftSystem({ start }), { timeouts: 2 })).toMatchObject({ complete: true, violation: null });
   });
 
-  it('detects committing an earlier term’s entry by counting, starting from Figure 8 (b) (E15, R1)', () => {
+  it('detects an earlier term’s entry committed by counting replicas, as in Figure 8 (b) (E15, R1)', () => {
     const rules: Partial<RaftRules> = { mayCommit: () => true };
     const start = [
       { term: 2, log: [1] },

@@ -83,8 +83,8 @@ function isNotice(message: RaftMessage): boolean {
 
 /**
  * Whether the member will ignore this message forever. This relies on two facts: a durable term never decreases, even
- * in a crash, and a member is candidate or leader of a term only once. Neither depends on `RaftRules`, so the reduction
- * hides no injected bug.
+ * in a crash, and a member is candidate or leader of a term only once. Neither depends on `RaftRules`, so dropping
+ * these messages hides no injected bug.
  */
 function ignores({ status, disk }: MemberView, message: RaftMessage, notices: boolean): boolean {
   if (!('term' in message) || disk.term < message.term) return false;

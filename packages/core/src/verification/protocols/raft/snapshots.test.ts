@@ -12,6 +12,7 @@ const STORAGES = [
   ['in memory', false],
   ['in a store', true],
 ] as const;
+/** Small thresholds, so that a few writes cause snapshots with many chunks. */
 const SMALL = {
   snapshotEntries: 20,
   trailingEntries: 2,

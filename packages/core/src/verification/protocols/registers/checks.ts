@@ -25,6 +25,7 @@ type InitialValues = ReadonlyMap<string, number>;
 
 interface ServedOperation {
   readonly operation: Operation;
+  /** The request as the client sent it, including the requested level. */
   readonly asked: InvocationValue;
   /** The level at which the operation was served, or null if it was not. */
   readonly level: Level | null;

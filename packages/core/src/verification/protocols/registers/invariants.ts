@@ -13,6 +13,10 @@ import { dominatesOrEquals, laterTag } from '../../../registers/version.ts';
 import { json, jsonMap, jsonSet } from '../../simulation/json-codecs.ts';
 import { toHex } from './hexadecimal.ts';
 
+/**
+ * Coverage counters. `collected` counts garbage-collected tombstones, `full` counts requests rejected at the sibling
+ * limit, and the last four count responses by consistency level.
+ */
 const COUNTERS = [
   'unknown',
   'contended',
@@ -54,7 +58,7 @@ export class RegistersInvariants extends Archived {
   readonly #violated: (rule: string, sentence: string) => void;
   readonly #siblings: SiblingInvariants;
   #counts = new Map<CounterName, number>(COUNTERS.map((name) => [name, 0]));
-  /** The highest acknowledged tag of each key, separately for each member and for majorities. */
+  /** The highest acknowledged tag (version timestamp) of each key, separately for each member and for majorities. */
   #acknowledgedTags = new Map<string, AcknowledgedTag>();
   /** The last counter values of each member's current incarnation. */
   #incarnationCounts = new Map<number, Partial<Record<CounterName, number>>>();
@@ -208,7 +212,7 @@ export interface SiblingHolder {
 
 export class SiblingInvariants extends Archived {
   readonly #violated: (rule: string, sentence: string) => void;
-  /** The sibling values that responses returned, by the context returned with them. */
+  /** Maps each causal context that a response returned to the sibling values returned with it. */
   #valuesByContext = new Map<string, string[]>();
   /** Values that some write tried to replace, even if that write was not acknowledged. */
   #maybeReplaced = new Set<string>();

@@ -73,7 +73,10 @@ class RegistersRun implements ProtocolRun<RegistersTypes> {
     return process;
   }
 
-  /** Changes the membership. A voter that is still recovering from a lost disk does not count towards quorums. */
+  /**
+   * Changes the membership. `voting` lists the members that count towards quorums; those still recovering from a lost
+   * disk are excluded.
+   */
   #changeMembers(voting: readonly number[]): void {
     const { epoch, members } = this.#agreedMembers.latest;
     for (const [id, { host }] of this.#processes) {
@@ -125,11 +128,12 @@ class RegistersRun implements ProtocolRun<RegistersTypes> {
   settled(processes: readonly RegistersMemberStatus[], stateOf: (id: number) => Uint8Array | null): string | null {
     const { epoch, members } = this.#agreedMembers.latest;
     const running = processes.filter(({ member }) => members.includes(member));
+    // `underway` counts the requests in flight.
     for (const { member, membership, joined, bound, hintBacklog, underway } of running) {
       if (membership.epoch !== epoch) return `member ${member} does not know the newest members yet`;
       if (!joined || !bound) return `member ${member} does not take part in majorities yet`;
       if (underway > 0) return `member ${member} still serves a request`;
-      // Hints for a member that is down cannot be delivered, so they are expected to remain.
+      // Hints (writes kept for hinted handoff) cannot be delivered to a member that is down, so they may remain.
       if (hintBacklog > 0 && running.length === members.length) return `member ${member} still has hints`;
     }
     const [first, ...others] = running;

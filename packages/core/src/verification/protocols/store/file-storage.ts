@@ -1,6 +1,6 @@
 /**
- * A store on the simulated disk. Each engine is kept in memory and in a file of complete transactions. After a crash,
- * the store returns to the last transaction that the disk still has.
+ * Storage for the key-value store on the simulated disk. Each storage engine is kept in memory and in an append-only
+ * file of transactions. After a crash, the store recovers to the last complete transaction in that file.
  */
 
 import { assert, defined, unreachable } from '../../../base/assert.ts';
@@ -51,6 +51,7 @@ export interface FileStorageOptions {
 }
 
 export class FileStorage extends Archived implements Storage {
+  /** Injects corruption (bit rot) into the engines. */
   readonly rot = new StoreRot();
   readonly #options: FileStorageOptions;
   readonly #mainQueue: DiskQueue;
@@ -95,6 +96,7 @@ export class FileStorage extends Archived implements Storage {
     ]);
   }
 
+  /** Discards a damaged store file. With `keepCopy`, it is renamed instead of removed. */
   setAside(token: number, name: string, keepCopy: boolean): void {
     this.#openFiles.delete(name);
     const move: DiskOperation = keepCopy

@@ -1,4 +1,7 @@
-/** The scenarios that all log protocols share: their faults, and the cluster configuration of each seed. */
+/**
+ * The campaigns (scenarios run over many seeds) that all log protocols share: their faults, and the cluster
+ * configuration of each seed.
+ */
 
 import { KV_RULES } from '../../../kv/rules.ts';
 import {
@@ -32,8 +35,8 @@ import { withLeases } from './workloads/leases.ts';
 const SPARE_MEMBERS = 6;
 
 /**
- * Version ("edition") of the general campaign. Edition 2 added the newest rules, large values, compactions, a
- * continuously renewed lease, stalled disks, store corruption and self-replacement.
+ * Version ("edition") of the general campaign. Edition 2 added the newest key-value rules, large values, compactions, a
+ * continuously renewed lease, stalled disks, store corruption and automatic replacement of damaged members.
  */
 const EDITION = 2;
 /** The edition with which the detection statistics in zoo/README.md were measured. */

@@ -10,6 +10,7 @@ const MEMBERS = 3;
 
 const member = fc.integer({ min: 1, max: MEMBERS });
 const perMillion = fc.nat(1_000_000);
+/** Random network conditions. */
 const weather: fc.Arbitrary<NetworkConditions> = fc.record({
   latency: fc.oneof(
     fc.constant(null),
@@ -123,7 +124,7 @@ const SLOW_START: { fault: Fault; afterUs: number }[] = [
 ];
 
 describe('faults', () => {
-  it('can be applied at any time, even twice, to running, paused and crashed members', () => {
+  it('any fault can be applied at any time, even twice, to running, paused and crashed members', () => {
     for (const [type, arbitrary] of Object.entries(ARBITRARY_BY_TYPE)) {
       fc.assert(
         fc.property(arbitrary, fc.constantFrom('up', 'paused', 'down', 'starting'), (each, how) => {
@@ -145,7 +146,7 @@ describe('faults', () => {
     }
   });
 
-  it('leave every member recoverable and the run reproducible, in any sequence (S14)', () => {
+  it('any sequence of faults leaves every member recoverable and the run reproducible (S14)', () => {
     const list = fc.array(fc.record({ fault, afterUs: fc.nat(20 * MS) }), { maxLength: 25 });
     const play = (faults: readonly { readonly fault: Fault; readonly afterUs: number }[], seed: number) => {
       const world = new RecorderWorld(MEMBERS, seed, { mayStop: true });
@@ -175,7 +176,7 @@ describe('faults', () => {
     );
   });
 
-  it('change what members receive and store: partitions, loss, crashes and wipes (S14)', () => {
+  it('partitions, loss, crashes and wipes change what members receive and store (S14)', () => {
     const world = new RecorderWorld(MEMBERS);
     const { simulation } = world;
     simulation.run(10 * MS);
@@ -209,7 +210,7 @@ describe('faults', () => {
     }
   });
 
-  it('of type restartAll keep in-flight writes after a graceful stop, but not after a power loss', () => {
+  it('restartAll keeps in-flight writes after a graceful stop, but not after a power loss', () => {
     const kept = (how: 'stop' | 'power', seed: number): boolean => {
       const world = new RecorderWorld(MEMBERS, seed);
       const { simulation } = world;
@@ -226,7 +227,7 @@ describe('faults', () => {
     expect(seeds.filter((seed) => !kept('power', seed))).not.toEqual([]);
   });
 
-  it('of type terminate restart the member immediately and keep its writes', () => {
+  it('terminate restarts the member immediately and keeps its writes', () => {
     const world = new RecorderWorld(MEMBERS, 1);
     const { simulation } = world;
     simulation.run(10 * MS);
@@ -237,7 +238,7 @@ describe('faults', () => {
     expect(world.state(1).found).toEqual({ a: 1 });
   });
 
-  it('are all defined, and exactly those that damage a disk count against the budget', () => {
+  it('every fault type is defined, and only those that damage a disk count against the budget', () => {
     expect(Object.keys(FAULTS).sort()).toEqual(Object.keys(ARBITRARY_BY_TYPE).sort());
     const costly = Object.entries(FAULTS).filter(([, { costs }]) => costs === 'damage');
     expect(costly.map(([type]) => type).sort()).toEqual([

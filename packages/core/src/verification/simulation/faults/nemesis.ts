@@ -27,18 +27,20 @@ export interface NemesisOptions {
   readonly onFault: (fault: Fault) => void;
 }
 
+/** The timer token that starts the next round of faults. Other tokens identify planned faults. */
 const ROUND_TOKEN = 0;
 
-/** Injects random faults from the scenario's sources, within the budget. The name comes from Jepsen. */
+/** Injects random faults from the scenario's sources, within the fault budget. The name comes from Jepsen. */
 export class Nemesis<Types extends ProtocolTypes> extends Archived implements Actor<Types['outcome']> {
   readonly #simulation: Simulation<Types>;
   readonly #options: NemesisOptions;
   readonly #owner: number;
   readonly #sources: readonly FaultSource[];
+  /** The view of the simulation that fault sources plan from. */
   readonly #scene: Scene;
   readonly #draw: Draw;
   /**
-   * A per-seed factor for how quickly incidents follow each other. Some seeds are quiet enough for long histories. In
+   * A per-seed factor for how quickly faults follow each other. Some seeds are quiet enough for long histories. In
    * others, the next fault comes before the previous one has taken effect.
    */
   readonly #tempo: number;
@@ -46,6 +48,7 @@ export class Nemesis<Types extends ProtocolTypes> extends Archived implements Ac
   #pending = new Map<number, PlannedStep>();
   #usedSources = new Set<string>();
   #lastToken = ROUND_TOKEN;
+  /** Members whose disks were damaged, which counts against the fault budget. */
   #damaged = new Set<number>();
   /** Members that have taken part in the protocol at least once. */
   #everReady = new Set<number>();
@@ -61,6 +64,7 @@ export class Nemesis<Types extends ProtocolTypes> extends Archived implements Ac
       assert(bound >= 1, 'there is something to choose from');
       return simulation.decisions.below(CONCERN.nemesis, 0, Math.floor(bound));
     };
+    // `aims`: by default, crashes wait for a critical moment, such as an unsynced write.
     this.#scene = { ...createScene(simulation, options.paceUs), aims: simulation.protocol.faultRules === 2 };
     this.#crashPoints = new CrashPoints(simulation, (steps) => {
       if (simulation.nowUs < options.untilUs) for (const step of steps) this.#schedule(step);
@@ -122,8 +126,8 @@ export class Nemesis<Types extends ProtocolTypes> extends Archived implements Ac
   }
 
   /**
-   * Starts an incident. In half of the rounds, members that are down or paused come back first, so that the cluster
-   * gets some work done.
+   * Plans the faults of one randomly chosen source. In half of the rounds, members that are down or paused come back
+   * first, so that the cluster gets some work done.
    */
   #startRound(): void {
     if (this.#draw(2) === 0) this.#act({ type: 'recoverAll' });

@@ -39,10 +39,12 @@ export function crash(options: { readonly loseUnsynced?: boolean; readonly aimed
     'crash(), or crash({ loseUnsynced: true }); the seed chooses the member',
   );
   return source('crash', 2, (scene, draw) => {
+    // `scene.steps` counts the crash points that a member has passed inside SQLite calls.
     const sqliteMembers = scene.ids.filter((id) => (scene.steps?.(id).most ?? 0) > 0);
     if (options.aimed !== false && sqliteMembers.length > 0 && draw(2) === 0) {
       return crashInCall(pickRandom(sqliteMembers, draw), options.loseUnsynced ?? draw(3) > 0, scene, draw);
     }
+    // `scene.aims` is the protocol's default for `aimed`. Member 0 stands for the member at the critical moment.
     if ((options.aimed ?? scene.aims ?? false) && draw(3) > 0) {
       const afterUs = draw(4) === 0 ? randomDelay(scene.paceUs, draw) : 1;
       const steps: PlannedStep[] = [
@@ -65,8 +67,8 @@ export function crash(options: { readonly loseUnsynced?: boolean; readonly aimed
  */
 function crashInCall(member: number, power: boolean, scene: Scene, draw: Draw): PlannedStep[] {
   const { latest = 1, most = 1 } = scene.steps?.(member) ?? {};
-  // Events with many steps, such as those with a checkpoint, are rare. So usually pick a step that the latest event
-  // also had; otherwise the crash might never happen.
+  // `step` is a crash point within an event. Events with many crash points, such as a checkpoint, are rare. So usually
+  // stay within the latest event's count; otherwise the crash might never happen.
   const interrupt = (): Act => ({ type: 'crashInCall', member, step: 1 + draw(draw(4) === 0 ? most : latest), power });
   const afterUs = 1 + draw(scene.paceUs);
   const laterActs: Act[] = [{ type: 'restart', member }, ...(draw(4) === 0 ? [interrupt()] : [])];

@@ -22,8 +22,8 @@ const DRAW_STREAM = 1;
 const COMPLETIONS: readonly unknown[] = ['ok', 'fail', 'info'] satisfies Completion[];
 
 /**
- * One incarnation of a participant. It decodes frames into messages, multiplexes timers onto one wake-up, and keeps
- * stored values in a file.
+ * One incarnation of a participant (a user-defined protocol member). It decodes frames into messages, multiplexes
+ * timers onto one wake-up, and keeps stored values in a file.
  */
 export class ParticipantProcess<M extends Message, State> extends Archived implements Process<ParticipantStatus> {
   readonly #environment: Environment<Answer>;
@@ -33,7 +33,7 @@ export class ParticipantProcess<M extends Message, State> extends Archived imple
   /** When each timer is due, by the member's own clock. */
   #timers = new Map<string, number>();
   #lastToken = 0;
-  /** Number of turns since this object was created. Not part of the saved state. */
+  /** Number of calls to `turn()` since this object was created. Not part of the saved state. */
   #turns = 0;
 
   constructor(environment: Environment<Answer>, options: ParticipantsOptions<M, State>) {
@@ -100,8 +100,8 @@ export class ParticipantProcess<M extends Message, State> extends Archived imple
     const next = Math.min(Number.POSITIVE_INFINITY, ...this.#timers.values());
     this.#environment.world.clock.wakeAt(next);
     this.#turns++;
-    // Check the state at exponentially growing intervals, because a large state is slow to scan. `sweep` checks the
-    // final state.
+    // Check the state at exponentially growing intervals, because a large state is slow to scan. The final state is
+    // checked separately, by `sweep`.
     if ((this.#turns & (this.#turns - 1)) === 0) this.requirePlainState();
   }
 

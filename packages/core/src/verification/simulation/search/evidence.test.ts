@@ -19,10 +19,11 @@ import { type Scenario, scenario } from './scenario.ts';
 import { addReports, emptyReport, traceable } from './search.ts';
 import { milliseconds } from './spec.ts';
 
+/** A workload whose every operation asks a member to broadcast a unique value. */
 const broadcasts = direct('tells', 'none', ({ fresh }) => ({ f: 'tell', key: '', value: fresh() }));
 const acceptAll = check('Anything', () => ({ result: 'valid', sentence: '' }));
 
-/** Returns a scenario of recorders that call `onStart` at each start. */
+/** Returns a scenario of `Recorder` test members that call `onStart` at each start. */
 function createScenario(onStart: (recorder: Recorder) => void = () => {}): Scenario<ParticipantTypes> {
   const replicas = recorders(2, {
     create: (self) => {
@@ -80,20 +81,20 @@ describe('a nondeterministic campaign', () => {
 });
 
 describe('a campaign that checks nothing', () => {
-  it('fails, with the reason', () => {
+  it('a campaign without checks fails and says why', () => {
     const { violations, evidence } = createScenario().run({ seeds: 3 });
     expect(evidence?.judged).toEqual([]);
     expect(violations).toMatchObject([{ rule: 'Checks', seed: 1, ofScenario: true }]);
     expect(violations[0]?.sentence).toContain('checks nothing');
   });
 
-  it('also fails if no check fits the workload’s model, or if there is no workload', () => {
+  it('a campaign fails if no check fits the workload’s model, or if there is no workload', () => {
     expect(createScenario().check(consistent()).run({ seeds: 1 }).violations).toMatchObject([{ rule: 'Checks' }]);
     const idle = scenario({ replicas: recorders(2) }).check(acceptAll);
     expect(idle.run({ seeds: 1 }).violations).toMatchObject([{ rule: 'Checks' }]);
   });
 
-  it('passes once it has a check, an invariant or a liveness property, and reports their names', () => {
+  it('a campaign passes with a check, an invariant or a liveness property, and reports their names', () => {
     const always = [{ name: 'One', holds: () => true as const }];
     const judged = scenario({ replicas: recorders(2, { always }) })
       .workload(broadcasts)
@@ -132,7 +133,7 @@ describe('checks that are run on mutated responses', () => {
       .run({ seeds: 4 });
   };
 
-  it('cause a warning if they accept all mutations', () => {
+  it('a warning is issued if the checks accept every mutated response', () => {
     expect(doubts(store(linearizable()))).toEqual([]);
     expect(doubts(store(acceptAll))[0]).toMatch(/^The checks accept everything: 4 responses were mutated/);
   });
@@ -178,7 +179,7 @@ describe('the coverage of a campaign', () => {
     expect(addReports(earlier, whole).evidence).toEqual(whole.evidence);
   });
 
-  it('is estimated from a sample if there are many orders', () => {
+  it('the number of event orders is estimated from a sample if it is large', () => {
     const sampleOrders = (seed: number, kinds: number): readonly SeenOrder[] => {
       const orders = new EventOrderSketch({ members: 1, kindOf: ([kind = 0]) => kind }, []);
       for (let n = 0; n < 20_000; n++) {

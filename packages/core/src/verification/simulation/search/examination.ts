@@ -22,7 +22,7 @@ export interface ExaminedRun {
 }
 
 /**
- * A generator that yields runs for the caller to execute, because asynchronous members must be awaited. The caller
+ * A generator that yields runs instead of executing them, so that the caller can await asynchronous members. The caller
  * resumes it with the finished run.
  */
 export type Trials<Types extends ProtocolTypes, Result> = Generator<Trial<Types>, Result, Run<Types>>;
@@ -34,7 +34,7 @@ export interface Trial<Types extends ProtocolTypes> {
   readonly events?: number;
 }
 
-/** Runs a seed and the scenario's self-tests. `before` is the campaign's evidence so far. */
+/** Runs a seed and the scenario's self-tests. `before` holds the coverage that the campaign has collected so far. */
 export function* runExamined<Types extends ProtocolTypes>(
   spec: Spec<Types>,
   seed: number,

@@ -28,7 +28,7 @@ export interface StageProgress {
   okBefore: number;
   /** During `settling`, the index of the `eventually` property that must hold next. */
   owed: number;
-  /** Whether the `afterwards` fault has already been injected. */
+  /** Whether the extra fault from the scenario's `afterwards` has already been injected. */
   again: boolean;
 }
 
@@ -58,6 +58,7 @@ export type RunState = ReturnType<typeof newRunState>;
 /** Creates a run's bookkeeping, which is saved as JSON along with the simulation. */
 export function newRunState(faultPhaseUs: number) {
   return {
+    /** The run's progress through its stages. */
     course: {
       stage: 'trouble',
       owed: 0,
@@ -70,8 +71,11 @@ export function newRunState(faultPhaseUs: number) {
     faultTimes: [] as { atUs: number; fault: Fault }[],
     faults: {} as Partial<Record<FaultType, number>>,
     operations: { ok: 0, fail: 0, info: 0 },
+    /** Number of operations in flight. */
     underway: 0,
+    /** Names of the `sometimes` conditions reached so far. */
     seen: [] as string[],
+    /** True while every step is being recorded in `script`. */
     scripting: true,
     script: [] as ScriptStep[],
     frames: [] as FrameOverride[],
@@ -81,7 +85,7 @@ export function newRunState(faultPhaseUs: number) {
     calmSinceUs: null as number | null,
     /** The latest invocation of each client. */
     begun: [] as Invocation[],
-    /** Operations that timed out, since the start or since the members were last probed. */
+    /** Operations that timed out since the run began, or since the latest `probing` stage. */
     givenUp: [] as TimedOut[],
     /** See `RunReport.unanswered`. */
     unanswered: [] as string[],
@@ -176,7 +180,7 @@ export interface RunReport {
   readonly members: number;
   /** Names of the fault sources enabled for this seed. */
   readonly sources: readonly string[];
-  /** Names of the sources that injected a fault. */
+  /** Names of the fault sources that injected at least one fault. */
   readonly struck?: readonly string[];
   readonly hash: string;
   readonly hashes: readonly number[];
@@ -194,7 +198,7 @@ export interface RunReport {
   };
   /** Number of members that stopped legitimately, for example after a disk error. */
   readonly stopped: number;
-  /** Names of the `sometimes` conditions that this run reached. */
+  /** Names of the `sometimes` conditions (coverage goals) that this run reached. */
   readonly seen: readonly string[];
   readonly violation: TracedViolation | null;
   /** Why a check could not decide, or null. */

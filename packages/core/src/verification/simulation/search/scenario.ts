@@ -133,8 +133,8 @@ export class Scenario<Types extends ProtocolTypes> {
   }
 
   /**
-   * Adds a fault that about one in four seeds injects after all members have become idle and agree. Use it for faults
-   * that destroy acknowledged data, which a cluster survives only while the other members still have that data.
+   * Adds a fault that is injected in about a quarter of the seeds, once all members are idle and agree. Use it for
+   * faults that destroy acknowledged data, which a cluster survives only while the other members still have that data.
    * Afterwards, the members must make progress again. Requires an `eventually`.
    */
   afterwards(source: FaultSource): Scenario<Types> {

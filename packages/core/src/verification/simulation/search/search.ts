@@ -58,7 +58,10 @@ export interface CampaignReport {
   readonly struck?: Readonly<Record<string, number>>;
   /** The HTTP responses that clients received. Only for Node programs. */
   readonly responses?: ResponseCounts;
-  /** How much confidence the result gives. Missing if no seed was run, and in reports of earlier versions. */
+  /**
+   * What the campaign checked and covered, which shows how far to trust a pass. Missing if no seed was run, and in
+   * reports of earlier versions.
+   */
   readonly evidence?: Evidence;
 }
 

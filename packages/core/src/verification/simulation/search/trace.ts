@@ -123,7 +123,7 @@ function malformed(what: string, cause?: unknown): PolderError {
 
 /** What a run records for its trace. */
 interface Recording extends Pick<Trace, 'script' | 'violation' | 'hashes'> {
-  /** Whether the script contains every step so far. */
+  /** True while the script is being recorded, so that it contains every step so far. */
   readonly scripting: boolean;
   readonly frames: readonly FrameOverride[];
 }

@@ -24,6 +24,7 @@ export function causalSlice(steps: readonly StoryStep[]): readonly StoryStep[] {
   return filterRelevant(steps, rest, past);
 }
 
+/** Returns the steps of `rest` that help to explain the violation. `past` holds the IDs of its causal past. */
 function filterRelevant(
   steps: readonly StoryStep[],
   rest: readonly StoryStep[],
@@ -87,7 +88,10 @@ function findIdleStarts(steps: readonly StoryStep[], past: ReadonlySet<number>):
   return first;
 }
 
-/** Returns the operations that began and succeeded after the fault phase. They do not explain a liveness violation. */
+/**
+ * Returns the operations that began and succeeded after the fault phase, each as the ID of its invocation step
+ * (`asked`). They do not explain a liveness violation.
+ */
 function findSuccessfulProbes(steps: readonly StoryStep[]): ReadonlySet<number> {
   const last = steps.at(-1)?.event;
   const healed = steps.findIndex(({ event }) => event.type === 'healed');

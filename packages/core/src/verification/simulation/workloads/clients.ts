@@ -41,7 +41,7 @@ interface Client {
   member: number;
   /** How often the current operation has been redirected to another member. */
   referred: number;
-  /** Whether the last operation failed. The next one then goes to the next member. */
+  /** Whether the client switches to the next member for its next operation, because the last one failed. */
   leaves: boolean;
   /** The simulation's ID of the request that the client waits for, or 0. */
   waitsFor: number;

@@ -24,7 +24,7 @@ export interface SharedWorld {
   readonly queue: EventQueue;
   readonly random: RandomStreams;
   readonly network: SimulatedNetwork;
-  /** See `Protocol`. */
+  /** Version of the fault model; see `Protocol.faultRules`. */
   readonly faultRules?: 1 | 2;
   nowUs(): number;
 }
@@ -104,7 +104,7 @@ export class MemberWorld extends Archived implements World {
     return this.#epoch;
   }
 
-  /** Number of writes that are not durable yet. */
+  /** Number of `sync` operations in flight, that is, of writes that are not durable yet. */
   get unsaved(): number {
     return this.#inFlight.filter(({ operation }) => operation.type === 'sync').length;
   }
@@ -199,8 +199,8 @@ export class MemberWorld extends Archived implements World {
   }
 
   /**
-   * Ends the current incarnation. Some operations in progress may still happen. With `power`, unsynced bytes may be
-   * lost.
+   * Ends the current incarnation. Some disk operations in progress may still take effect. If `power` is true, the
+   * machine also loses power, so unsynced bytes may be lost.
    */
   crash(power = true): void {
     const draws = (bound: number): number => this.#shared.random.below(CONCERN.diskCrash, this.#member, bound);

@@ -36,6 +36,7 @@ class TestNetwork {
       random: new RandomStreams(seed),
       kindOf: (frame) => frame[0] ?? 0,
       damage: damageFrame,
+      // The latency when no network fault is active.
       calm: baseLatency,
     });
   }
@@ -190,7 +191,7 @@ describe('a replay of network faults', () => {
 });
 
 describe('a network loaded from a save', () => {
-  it('a loaded network behaves like the original, with its conditions, cuts, queues and held frames', () => {
+  it('a loaded network behaves like the original, with its conditions, blocked links and pending frames', () => {
     const wire = new TestNetwork({ type: 'uniform', minUs: 100, maxUs: 600 });
     // The bandwidth is so low that frames are still queued when the network is saved.
     wire.network.setWeather({ ...BAD_CONDITIONS, bytesPerSecond: 2_000 });

@@ -1,4 +1,8 @@
-/** Injected bugs in Multi-Paxos. Most violate one of the rules M1 to M9 in zoo/README.md. */
+/**
+ * Injected bugs in Multi-Paxos. Most violate one of the rules M1 to M9 in zoo/README.md. In each entry, `breaks`
+ * describes the bug and `change` injects it. `needs` explains why the general campaign is unlikely to find it, and
+ * names a schedule or campaign that does.
+ */
 import { PAXOS_RULES, type PaxosMessage } from '../../../../consensus/paxos/index.ts';
 import { noSabotage } from '../../store/sabotage.ts';
 import { ZOO_SEARCH } from '../../store/searches.ts';
@@ -35,6 +39,7 @@ export const PAXOS_BUGS = defineBugs<Partial<PaxosSabotage>, PaxosSabotage, Stor
     'm1-promise-omits-the-chosen': {
       breaks: 'a promise reports only entries that are not known to be chosen',
       source: `${MADE_SIMPLE}, §2.2, phase 1 (b)`,
+      // `tells` decides whether a promise reports the entry at this index.
       change: { rules: { tells: (index, commitIndex) => index > commitIndex } },
     },
     'm1-promise-omits-the-compacted': {
@@ -70,6 +75,7 @@ export const PAXOS_BUGS = defineBugs<Partial<PaxosSabotage>, PaxosSabotage, Stor
       breaks: 'a new leader proposes the value reported last, not that of the highest ballot',
       source: `${MADE_SIMPLE}, §2.2, P2c`,
       change: {
+        // `binds` decides whether a reported proposal supersedes the one reported before.
         rules: { binds: () => true },
       },
       needs: {
@@ -149,6 +155,7 @@ export const PAXOS_BUGS = defineBugs<Partial<PaxosSabotage>, PaxosSabotage, Stor
     'r14-paxos-asks-only-known-voters': {
       breaks: 'a candidate does not ask the voters of a change that it is told of',
       source: RECONFIGURING,
+      // The rule makes a candidate also contact voters that it learns of from promises.
       change: { rules: { asksToldVoters: () => false } },
       needs: {
         why: 'the candidate must have accepted the change and not know that it was chosen',

@@ -1,4 +1,8 @@
-/** Injected bugs in log replication, commitment and reads (Raft paper §5.3, §5.4.2, §8). */
+/**
+ * Injected bugs in log replication, commitment and reads (Raft paper §5.3, §5.4.2, §8). Each name starts with the rule
+ * in zoo/README.md that the bug violates. `breaks` describes the bug and `change` injects it. `needs` explains why
+ * random faults are unlikely to expose it, and names a schedule that does.
+ */
 
 import { map, varint } from '../../../../consensus/codecs.ts';
 import { RAFT_RULES, type RaftMessage, raftCodec } from '../../../../consensus/raft/index.ts';

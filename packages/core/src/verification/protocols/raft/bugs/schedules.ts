@@ -1,5 +1,6 @@
 /**
  * Hand-written schedules for bugs that random faults rarely expose. Each throws a `Violation` if it exposes its bug.
+ * Ids such as R4 refer to the rules in zoo/README.md.
  */
 
 import { utf8 } from '../../../../base/bytes.ts';
@@ -62,8 +63,8 @@ export const figure8: Schedule = (sabotage, seed, recording) => {
   cluster.filter = (_, to, message) => {
     if (message.type === 'requestVote') return 'drop';
     if (message.type !== 'append' || message.entries.length === 0) return 'deliver';
-    // Member 2 may receive everything, because two of five are not a majority. Member 3 receives only X and the probe
-    // that it rejects.
+    // Member 2 may receive everything, because two of five are not a majority. Member 3 receives only X, and the append
+    // before it, which member 3 rejects.
     const rejected = message.previousIndex > (cluster.member(3).status()?.lastIndex ?? 0);
     const old = message.entries.every((entry) => entry.term < message.term);
     return to === 2 || (to === 3 && (rejected || old)) ? 'deliver' : 'drop';
@@ -217,8 +218,8 @@ export const replaceVotersDuringPartition: Schedule = (sabotage, seed, recording
 };
 
 /**
- * The leader of a two-member cluster removes itself. It dies while it is the only member that has the entry which ends
- * the joint configuration.
+ * The leader of a two-member cluster removes itself. It crashes before it has replicated the entry that ends the joint
+ * configuration.
  */
 export const lastVoterDies: Schedule = (sabotage, seed, recording) => {
   const cluster = newCluster(2, sabotage, seed, recording, 2);

@@ -1,4 +1,11 @@
-/** Injected bugs in the leaderless registers. Each disables one rule in every member. */
+/**
+ * Injected bugs in the leaderless registers. Each disables one rule in every member, and its name starts with that
+ * rule's number in zoo/README.md. `breaks` describes the bug and `change` injects it. `needs` explains why the general
+ * campaign is unlikely to find it, and names a schedule or campaign that does.
+ *
+ * Terms: a tag is the timestamp that orders versions. A dot identifies one write, as in dotted version vectors.
+ * Siblings are concurrent values of one key.
+ */
 
 import type { RegisterRules } from '../../../../registers/rules.ts';
 import { defineBugs, throwingSchedule } from '../../zoo/bug.ts';

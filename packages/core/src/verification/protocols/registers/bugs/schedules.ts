@@ -1,4 +1,8 @@
-/** Hand-written schedules for the registers. Each returns a description of the violation, or null. */
+/**
+ * Hand-written schedules for the registers. Each returns a description of the violation, or null. A tag is the
+ * timestamp that orders versions. `cluster.cut` selects messages to drop, and `cluster.told` returns an operation's
+ * outcome as a string.
+ */
 
 import { utf8 } from '../../../../base/bytes.ts';
 import { VectorClock } from '../../../../clocks/index.ts';
@@ -191,8 +195,8 @@ export function blindWriter(rules: Partial<RegisterRules>, recording?: Recording
 }
 
 /**
- * A session that has seen a write (the cause) writes a sibling. A member that lacks the cause receives that sibling as
- * part of another member's version.
+ * A session that has seen a write (the cause) writes a sibling (a concurrent value). A member that lacks the cause
+ * receives that sibling as part of another member's version.
  */
 export function siblingBeforeCause(rules: Partial<RegisterRules>, recording?: Recording): string | null {
   const cluster = newCluster({ rules, buckets: SIBLING_BUCKETS }, recording);

@@ -26,7 +26,7 @@ const MIX = fields<Mix>({ reads: NON_NEGATIVE, writes: NON_NEGATIVE }, 'reads', 
 type KvWorkload = Workload<StoreRequest>;
 type KvStep = Step<StoreRequest>;
 
-/** Shares of operations, in percent. The rest are compare-and-sets. */
+/** The percentages of reads and writes. The remaining operations are compare-and-sets. */
 export interface Mix {
   readonly reads: number;
   readonly writes: number;
@@ -165,7 +165,8 @@ export const kv = {
         // that release did take effect, every retry fails, so a client sometimes moves on to another lock.
         if (last?.f === 'acquire' && choice.draw(4) > 0) return { f: 'release', key: last.key, value: last.value };
         const key = chooseKey(options, choice);
-        // A lock stays locked if its holder never learns that it acquired it, so new lock keys appear periodically.
+        // A lock stays locked if its holder never learns that the acquisition succeeded, so switch to new keys
+        // periodically.
         const value = choice.fresh();
         return { f: 'acquire', key: `${key}-${value >> 5}`, value };
       },

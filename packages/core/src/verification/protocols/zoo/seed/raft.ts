@@ -34,8 +34,10 @@ export interface RaftState {
   log: Entry[];
   committed: number;
   applied: number;
+  /** The key-value state machine. */
   machine: { [key: string]: Json };
   votes: number[];
+  /** The paper's `nextIndex` and `matchIndex`, as counts of entries. */
   next: { [member: number]: number };
   matched: { [member: number]: number };
   /** IDs of the requests that wait for their entry to commit. */

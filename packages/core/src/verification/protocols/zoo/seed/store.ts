@@ -27,6 +27,7 @@ export type StoreMessage =
 interface Operation {
   readonly id: number;
   readonly intent: Intent;
+  /** The quorum size. */
   readonly required: number;
   /** The members that have answered in this phase, including this one. */
   heard: number[];
@@ -41,6 +42,7 @@ export interface StoreState {
   operations: Operation[];
   /** For each peer, the keys whose newest local version it may not have. */
   owed: { [peer: number]: string[] };
+  /** The peers that this member currently considers reachable. */
   reached: number[];
   /** Client operations and peer requests that wait for the lock. */
   queue: ({ from: number; message: StoreMessage } | { id: number; intent: Intent })[];
