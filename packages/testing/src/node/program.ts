@@ -47,7 +47,7 @@ export interface HostFile extends HostOptions, LoadOptions {
  * globals, so it must take time, random numbers, sockets and files from `host` and `load`.
  */
 export interface HostService extends HostOptions {
-  /** Notes for the search summary, which describe the bugs that no search with this host can find. */
+  /** Notes for the campaign summary about kinds of bugs that cannot be found with this host. */
   readonly blindSpots?: readonly string[];
   /** Called once by `program` with the host's member number, before any run. It may perform real I/O. */
   readonly prepare?: (member: number) => Promise<void>;
@@ -96,8 +96,7 @@ export interface ProgramOptions<State = unknown> extends LoadOptions {
 /** The `process` event that delivers the commands of the `control` fault to a service. */
 const CONTROL = Symbol('control');
 /**
- * The event-loop iterations to wait for after each event, because Node's HTTP/2 may be idle for two before it
- * continues.
+ * Event-loop iterations to wait for after each event. Node's HTTP/2 may be idle for two iterations before it continues.
  */
 const HTTP2_TICKS = 4;
 
@@ -192,7 +191,8 @@ function start<State>(given: Host, role: Role, names: HostNames, options: Progra
       options.print?.(`${(host.nowUs() / 1_000).toFixed(1)} ms, member ${member}: ${line}`);
     },
   });
-  // The client is scenario code and uses Node's real globals. It outlives a process that gets SIGTERM.
+  // The client is part of the scenario, not of the program, so it uses Node's real globals and outlives a process that
+  // gets SIGTERM.
   const handles = new Set<Handle>();
   const enter = (): void => void (machine.current = null);
   const simulatedFetch = createFetch({ host, network, handles, enter, isClient: true });

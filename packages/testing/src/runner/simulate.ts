@@ -86,7 +86,7 @@ const BODY_SEEDS = 100;
 /** With fewer seeds, an unreached coverage point is only a warning. `polder hunt` uses the same threshold. */
 const MIN_SEEDS_FOR_COVERAGE = 100;
 const WIDTH_COLUMNS = 120;
-/** Real time for finishing the current run and its story after Vitest's timeout. */
+/** Real time allowed after Vitest's timeout for finishing the current run and its story (the failure report). */
 const OVERTIME_MS = 120_000;
 
 /**

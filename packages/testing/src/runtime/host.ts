@@ -42,9 +42,9 @@ export interface Host {
   /** Returns the member's disk, for synchronous operations. Throws if this incarnation has ended. */
   disk(): SimulatedDisk;
   /**
-   * Marks a crash point inside a synchronous call. If the `crashInCall` fault hits this point, `step` calls `last`,
-   * which may report a final action, and then throws. Later calls have no effect. `release` closes the process's
-   * handles, which peers notice only if the machine keeps its power.
+   * Marks a crash point inside a synchronous call. If the `crashInCall` fault hits this point, this method calls
+   * `last`, which may report a final action, and `release`, which closes the process's handles, and then throws. Peers
+   * notice the closed handles only if the machine keeps its power. Later calls have no effect.
    */
   step(last: () => void, release?: () => void): void;
   /** Responds to a client's operation. Only the first response counts. */
@@ -63,11 +63,14 @@ export interface Host {
    * Modules need not report HTTP/1 messages, printed lines or data lost in a crash: the tracer finds those itself.
    */
   here(): ReportAction | null;
-  /** Counts a visit to a named coverage point. `sometimes(name, counted(name))` makes a search require it. */
+  /**
+   * Counts a visit to a named coverage point. With `sometimes(name, counted(name))`, a campaign (a run over many seeds)
+   * must reach it.
+   */
   mark(name: string): void;
-  /** Counts a call to an unsupported API, for the search summary. */
+  /** Counts a call to an unsupported API, for the campaign summary. */
   countRejection(what: string): void;
-  /** Counts an HTTP response that a client got, for the summary of a search. */
+  /** Counts an HTTP response that a client got, for the campaign summary. */
   countResponse(route: string, status: number): void;
   /**
    * Reports an unhandled error, which violates `No crash` like an exception. With `rule`, it violates that invariant
@@ -123,9 +126,7 @@ export interface ProgramsOptions<Request, State> {
   readonly stopsGracefully?: boolean;
   /** Members that faults never stop, pause or damage. Default: none. */
   readonly reliable?: readonly number[];
-  /**
-   * Notes for the search summary, which describe the bugs that no search with these programs can find. Default: none.
-   */
+  /** Notes for the campaign summary about kinds of bugs that cannot be found with these programs. Default: none. */
   readonly blindSpots?: readonly string[];
   /**
    * Starts a member, at the beginning and after each crash. Until the promise is fulfilled, frames to the member are

@@ -49,7 +49,7 @@ export interface RunState {
   readonly waiting: Incarnation<never, never>[];
   /** The incarnation whose code is running. */
   active: Incarnation<never, never> | null;
-  /** Describes a host call that a member made outside any event, or is null. Setting it ends the run. */
+  /** Describes a host call that a member made outside any event, or is null. Such a call ends the run. */
   stray: string | null;
   /** The number of visits to each named coverage point. */
   readonly marks: Map<string, number>;
@@ -80,7 +80,7 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
   #timers = new Map<number, Timer>();
   #lastTimer = 0;
   #lastToken = 0;
-  /** The number of `Host.step` calls in the current event. */
+  /** The number of crash points (`Host.step` calls) passed in the current event. */
   #steps = 0;
   readonly #submitted = new Map<number, (result: DiskResult) => void>();
   #answers: { readonly id: number; readonly answer: Answer }[] = [];
@@ -247,7 +247,10 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
     simulation.crash(member, this.#program?.abandon === undefined);
   }
 
-  /** Keeps the machine running without the process. Returns the kernel's frame handler, or null. */
+  /**
+   * Simulates a process crash that the machine survives. Returns the kernel's frame handler, or null if the program has
+   * none.
+   */
   abandon(): ((from: number, frame: Uint8Array) => void) | null {
     const program = this.#program;
     if (program?.abandon === undefined) return null;
@@ -264,6 +267,7 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
     this.#program?.end?.();
   }
 
+  /** A crash point. If a fault strikes here, calls `last` and `release`, and ends the incarnation by throwing. */
   #step(last: () => void, release?: () => void): void {
     const interruption = this.#mayAct('used its disk')
       ? (this.#environment.files?.onStep(++this.#steps) ?? null)
@@ -277,6 +281,7 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
     throw this.#stopError;
   }
 
+  /** Counts a visit to a named coverage point. */
   #mark(name: string): void {
     const { marks, tracer } = this.#shared;
     if (!marks.has(name) && marks.size === MAX_MARKS) {

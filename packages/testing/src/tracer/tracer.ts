@@ -25,8 +25,8 @@ export interface Task {
   /** Callbacks that report partly received messages. They run before the task's next action. */
   readonly arriving: (() => void)[];
   /**
-   * Whether the task began with a PostgreSQL response. Such a task may send a statement that another task queued in a
-   * pool.
+   * Whether the task began with a PostgreSQL response. A connection pool may use such a task to send a statement that
+   * another task queued.
    */
   isBorrowed?: boolean;
   /** Collects the statements that PostgreSQL runs for a task with `isBorrowed`, whose real sender is not known yet. */
@@ -87,13 +87,13 @@ export class Tracer {
    * Reports the timer that started the current event, if a package set it. It is called only if the program then acts.
    */
   #reportTimer: (() => void) | null = null;
-  /** The writes on each route, oldest first. Datagrams are keyed by their content. */
+  /** The writes on each route (one direction of a connection), oldest first. Datagrams are keyed by their content. */
   readonly #writes = new Map<string, SocketWrite[]>();
   /** Both routes of each PostgreSQL connection. The server reports statements, so the raw bytes are not reported. */
   readonly #postgresRoutes = new Map<string, 'to server' | 'from server'>();
   /**
-   * For each incarnation, the action that caused the last unreported bytes it received. It becomes the cause of its
-   * next action.
+   * For each incarnation, the action that sent the last bytes it received without a report. That action becomes the
+   * cause of the incarnation's next action.
    */
   readonly #pendingCauses = new Map<TracedIncarnation, number>();
   /** The last action of each incarnation. */
@@ -178,8 +178,8 @@ export class Tracer {
   }
 
   /**
-   * Attributes a statement to the task that awaits its response. A pool serves its queue first, so that is the last
-   * waiter.
+   * Attributes a statement to the task that awaits its response. A pool serves its queue first, so that task's promise
+   * is the last one that the response settles.
    */
   #attributeResponse(): void {
     const { orphans = [], waiter } = this.#response ?? {};
@@ -204,7 +204,7 @@ export class Tracer {
     return { ...found, incarnation: this.#incarnation, task, lines };
   }
 
-  /** See `Host.here`. */
+  /** Returns a function that reports actions at the program's current call site, or null outside an event. */
   here(): ReportAction | null {
     const callSite = this.callSite();
     if (callSite === null) return null;
@@ -230,7 +230,7 @@ export class Tracer {
     if (callSite !== null) this.report(lines.length > 0 ? { ...callSite, lines } : callSite, { type: 'throw', data });
   }
 
-  /** Adds an action to the story and returns its number. Core's `ActionReport` explains the options. */
+  /** Adds an action (`deed`) to the story and returns its number. Core's `ActionReport` explains the options. */
   report({ incarnation, task, lines }: CallSite, deed: RawAction, { sent = -1, isFollowed = false } = {}): number {
     const reportTimer = this.#reportTimer;
     this.#reportTimer = null;
@@ -308,7 +308,10 @@ function reverseRoute(route: string): string {
   return route.split(' ').reverse().join(' ');
 }
 
-/** Whether these bytes begin a connection to PostgreSQL: their length, and version 3 or a special request. */
+/**
+ * Whether these bytes are a PostgreSQL startup message: the length, followed by protocol version 3 or the code of an
+ * SSL or cancel request.
+ */
 function isPostgresStartup(data: Buffer): boolean {
   return data.length >= 8 && data.readUInt32BE(0) === data.length && [3, 1234].includes(data.readUInt16BE(4));
 }

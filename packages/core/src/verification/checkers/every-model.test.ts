@@ -171,7 +171,7 @@ const randomHistory = (model: string, maxCount: number): fc.Arbitrary<HistoryEve
     .map(([codes, choices]) => buildHistory(buildShape(codes.length, choices), pickKinds(model, codes)));
 
 describe.each(MODELS)('%s (L1)', (model) => {
-  test('the verdict, its prefix and its order are right on every history of up to three operations (D6)', () => {
+  test('the verdict and its counterexample are correct for every history of up to three operations (D6)', () => {
     const seen = { valid: 0, invalid: 0, unknown: 0 };
     const kinds = (KINDS[model] as readonly OperationTemplate[]).length;
     for (const count of [1, 2, 3]) {

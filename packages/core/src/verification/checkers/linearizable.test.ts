@@ -358,7 +358,7 @@ describe('client histories (L3)', () => {
 });
 
 describe('a no-op is not linearized eagerly (L7)', () => {
-  test('a write of the current value may have overwritten another one first', () => {
+  test('a write of the current value may hide a concurrent write', () => {
     const { result } = checkLinearizable(
       history(
         [1, 'invoke', 'cas', [null, 3]],
@@ -374,7 +374,7 @@ describe('a no-op is not linearized eagerly (L7)', () => {
     expect(result).toBe('valid');
   });
 
-  test('a write of the current value may come later, where its value is needed again', () => {
+  test('a write of the current value may be linearized later, to restore that value', () => {
     const events = history(
       [1, 'invoke', 'write', 1],
       [1, 'ok', 'write', 1],
@@ -476,7 +476,7 @@ describe('initial values (L9)', () => {
     [2, 'ok', 'read', 'old', 'b'],
   );
 
-  test('can be given for all keys or per key', () => {
+  test('initial values can be given for all keys or per key', () => {
     expect(checkLinearizable(used, { firstValue: 0, firstValues: new Map([['b', 'old']]) }).result).toBe('valid');
     expect(checkLinearizable(used, { firstValue: 0 })).toMatchObject({ result: 'invalid', violation: { key: 'b' } });
     expect(() => checkLinearizable(used.slice(0, 2), { model: 'counter', firstValue: 'x' })).toThrow(
@@ -484,7 +484,7 @@ describe('initial values (L9)', () => {
     );
   });
 
-  test('are reported as an assumption, unless an earlier operation reveals or replaces them', () => {
+  test('an assumed initial value is reported, unless an earlier operation reveals or replaces it', () => {
     expect(checkLinearizable(used).assumed).toBe('key "a" held no value at first');
     const shown = history([0, 'invoke', 'read'], [0, 'ok', 'read', null], ...[[1, 'invoke', 'read'] as const], [
       1,
@@ -506,7 +506,7 @@ describe('initial values (L9)', () => {
     expect(checkLinearizable(added).assumed).toBe('key "a" was 0 at first');
   });
 
-  test('are inferred from responses that no write so far can explain', () => {
+  test('initial values are inferred from responses that no earlier write can explain', () => {
     expect(firstValuesSeen(used)).toEqual(
       new Map<string, unknown>([
         ['a', 0],
@@ -525,7 +525,7 @@ describe('initial values (L9)', () => {
     expect(firstValuesSeen(appended)).toEqual(new Map());
   });
 
-  test('make every recording that starts mid-run valid once they are inferred', () => {
+  test('a recording that starts mid-run is valid with the inferred initial values', () => {
     let used = 0;
     for (let seed = 0; seed < 300; seed++) {
       const events = generateHistory(createPicker(seed), 60, 2);

@@ -24,15 +24,17 @@ export interface Envelope<Message> {
 interface LocalState {
   readonly member: number;
   readonly nowUs: number;
+  /** The replica's serialized state. */
   readonly saved: Uint8Array;
   /**
-   * Records that are not durable yet. Each group comes from one step and has the write sequence number of its last
-   * record.
+   * Records that are not durable yet, grouped by step. `mark` is the write sequence number of a group's last record.
    */
   readonly pending: readonly { readonly mark: Mark; readonly records: readonly LogRecord[] }[];
+  /** The sequence number of the last durable write. */
   readonly persisted: Mark;
   /** Envelope ids of the messages that wait for a write to become durable. */
   readonly sends: readonly { readonly envelope: number; readonly after: Mark }[];
+  /** Committed entries that may be applied once write `after` is durable. */
   readonly applies: readonly { readonly entry: Entry; readonly after: Mark }[];
   readonly view: MemberView;
 }

@@ -125,7 +125,7 @@ export class Simulation<Types extends ProtocolTypes> {
   readonly ids: readonly number[];
   /** Called after each event. Not part of the saved state. */
   trace: ((event: QueuedEvent) => void) | null = null;
-  /** Called after each turn, in which a member handles a batch of events. Not part of the saved state. */
+  /** Called after each turn (one member handling a batch of events). Not part of the saved state. */
   onTurn: ((member: number) => void) | null = null;
   #observer: Observer | null = null;
   /** The callback in progress, or null. */

@@ -1,5 +1,5 @@
 /**
- * Shares the engine's one session among open transactions. A transaction is suspended by rolling it back, and resumed
+ * Shares PGlite's single session among open transactions. A transaction is suspended by rolling it back, and resumed
  * by replaying its log.
  *
  * - Under READ COMMITTED, queries that have neither written nor locked rows leave nothing behind, so they are pruned.
@@ -47,9 +47,15 @@ interface Suspension {
   isolation: string;
   /** A digest of the rows that the transaction has written. A replay must reproduce it. */
   digest: string | null;
-  /** A checksum of the deleted rows. A function or trigger can delete rows without any result revealing it. */
+  /**
+   * A checksum of the deleted rows, which a replay must reproduce. A function or trigger can delete rows without the
+   * statement's result showing it.
+   */
   deleted: { readonly tables: string; readonly checksum: bigint } | null;
-  /** Describes the state (such as a cursor) that a replay cannot reproduce once another transaction writes, if any. */
+  /**
+   * Describes any state, such as a cursor, that a replay could not reproduce after another transaction writes, or is
+   * null.
+   */
   fragility: string | null;
   /** Why the transaction cannot be resumed, or null. */
   divergence: Divergence | null;
@@ -69,7 +75,10 @@ export class Multiplexer {
   readonly #suspensions = new Map<Transaction, Suspension>();
   /** The settings currently applied to the engine, as returned by `Settings.apply`. Null if they have changed since. */
   #appliedSettings: string | null = null;
-  /** The sequence values, `random()` seed and log position from when the running transaction acquired the engine. */
+  /**
+   * The sequence values, `random()` seed and log position at the moment when the running transaction acquired the
+   * engine.
+   */
   #checkpoint: { readonly sequences: Map<string, string>; readonly seed: number; readonly at: number } | null = null;
   #lastGid = 0;
   readonly #gids = new Map<number, string>();
@@ -411,7 +420,10 @@ export class Multiplexer {
     suspension.divergence = error instanceof Divergence ? error : Divergence.forStatement('', error.response);
   }
 
-  /** Replays log entries, starting at the beginning of the transaction. */
+  /**
+   * Replays log entries, starting at the beginning of the transaction. `isMuted` is set when the replay only rebuilds
+   * the guard.
+   */
   #replay(transaction: Transaction, entries: readonly LogEntry[], isMuted = false): void {
     const { horizon, isolation: asked } = this.#getSuspension(transaction);
     const isolation = isMuted ? 'repeatable read' : asked;

@@ -1,6 +1,7 @@
 /**
- * One incarnation of the simulated PostgreSQL: many connections in front of an engine with one session. One transaction
- * has the engine at a time. `Scheduler` decides when another gets it, and `Multiplexer` switches between them.
+ * One incarnation of the simulated PostgreSQL: many connections in front of an engine (PGlite) that has a single
+ * session. Only one transaction uses the engine at a time. `Scheduler` decides when to switch, and `Multiplexer`
+ * performs the switch.
  */
 import type { Socket } from 'node:net';
 import { NotSimulated } from '../../node/not-simulated.ts';
@@ -44,7 +45,7 @@ export interface Database {
   readonly routines: Routines;
   /** The names of the custom settings (those containing a dot) that statements have mentioned. */
   readonly customNames: Set<string>;
-  /** Whether some function contains a `SET`, in which case any statement may change settings. */
+  /** Whether some SQL function contains a `SET`, in which case any statement may change settings. */
   hidesSet: boolean;
   lastPid: number;
 }
@@ -112,7 +113,7 @@ export class Server {
     if (database.lastPid > 0 && unlogged.length > 0) this.#query(`truncate ${unlogged.join(', ')}`);
   }
 
-  /** Resets the connection of the next commit. */
+  /** Injects a lost-commit fault: resets the connection just before or after its next commit takes effect. */
   loseNextCommit(moment: CommitMoment): void {
     this.#pendingCommitFault = moment;
   }

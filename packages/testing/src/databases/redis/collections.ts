@@ -20,6 +20,7 @@ import { fail, NONE, OK, type Reply } from './resp.ts';
 
 // ── Hashes ────────────────────────────────────────────────────────────────────────────────────────────────────────
 
+/** Each entry is `[arity, handler]`. As in Redis, the arity includes the command name, and -n means at least n. */
 export const HASHES: Commands = {
   hset: [-4, (call, key, ...args) => setFields(call, key, args, 'hset')],
   hmset: [-4, (call, key, ...args) => (setFields(call, key, args, 'hmset'), OK)],
@@ -195,6 +196,7 @@ function move(call: Call, from: string, to: string, out: End, into: End, timeout
       ? null
       : new Blocked({ kind: 'list', keys: [from], timeoutMs, retry, immediateReply: null });
   }
+  // Throws if the destination has the wrong type.
   call.db.get(to, 'list');
   // Store the source last, so that a list keeps its expiry when it is both source and destination.
   const item = list[out === 'left' ? 'shift' : 'pop']() as string;

@@ -327,7 +327,7 @@ export class Lua {
   }
 }
 
-/** A variable, not a literal in `import`, so that bundlers and the compiler ignore the optional package. */
+/** The name is in a variable so that bundlers and the compiler do not try to resolve this optional package. */
 const PACKAGE: string = 'wasmoon-lua5.1';
 let loading: Promise<Lua> | undefined;
 

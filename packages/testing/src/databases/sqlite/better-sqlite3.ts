@@ -170,7 +170,7 @@ class Database {
     return throwNotSimulated('`loadExtension`');
   }
 
-  /** Throws unless the connection is free for this kind of work. Open iterators allow only reads. */
+  /** Throws unless the connection is free for this work (`alone` is exclusive). Open iterators allow only reads. */
   assertAvailableFor(work: 'read' | 'write' | 'alone'): void {
     if (!this.open) throw new TypeError('The database connection is not open');
     const conflictsWithIterators = work === 'alone' || (work === 'write' && !this.#isUnsafe);

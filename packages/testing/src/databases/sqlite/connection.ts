@@ -28,7 +28,7 @@ export type Value = null | bigint | number | string | Uint8Array;
 export interface Driver {
   /** Returns the package's error for an extended result code. */
   readonly errorOf: (code: number, message: string) => Error;
-  /** Whether `synchronous` defaults to NORMAL in WAL mode. */
+  /** Whether `synchronous` defaults to NORMAL instead of FULL in WAL mode. */
   readonly syncsWalLess: boolean;
 }
 
@@ -201,7 +201,7 @@ export class Connection implements Caller {
 
   /**
    * Steps a statement for at most `limit` rows, and reports it to the tracer. If rows remain, `after` decides whether
-   * the statement stays open, is reset, or is reset with errors ignored.
+   * the statement stays open (`stay`), is reset (`end`), or is reset with errors ignored (`end unchecked`).
    */
   run(statement: Statement, limit: number, after: 'stay' | 'end' | 'end unchecked'): Value[][] {
     const did = this.user.host.here();

@@ -61,6 +61,7 @@ interface File {
   exclusive: number;
 }
 
+/** A VFS callback: its WebAssembly signature, the result code if it throws, and its implementation. */
 type Method = readonly [signature: string, error: number, act: (...args: never[]) => number | void] | null;
 
 export class Vfs {

@@ -102,7 +102,7 @@ export class Connection {
     this.#send(synPayload === undefined ? 'accept' : 'open', synPayload);
   }
 
-  /** The peer's ID of the connection; 0 until its SYN-ACK arrives. */
+  /** The peer's connection ID; 0 until its SYN-ACK arrives. */
   get peerId(): number {
     return this.#peerId;
   }

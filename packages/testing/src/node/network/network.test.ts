@@ -52,7 +52,7 @@ describe('a connection', () => {
     ]);
   });
 
-  it('is reset when the peer has crashed and no longer knows it', async () => {
+  it('is reset when the peer has crashed and lost the connection’s state', async () => {
     let crashes = 0;
     const crashOnce: FaultSource = {
       name: 'one crash',
@@ -190,7 +190,7 @@ describe('HTTP', () => {
 });
 
 describe('other members', () => {
-  it('cannot reach a loopback server, and appear with their own address at a wildcard server', async () => {
+  it('a loopback server is unreachable from other members, and a wildcard server sees their addresses', async () => {
     const { lines } = await runProgram(
       `import { connect, createServer } from 'node:net';
        const tell = (socket) => socket.end(socket.remoteAddress);
@@ -203,7 +203,7 @@ describe('other members', () => {
     expect([...lines].sort()).toEqual(['2: 1 ECONNREFUSED', '2: 2 10.0.0.2', '2: 3 ::ffff:10.0.0.2']);
   });
 
-  it('resolve by host name, while external names do not', async () => {
+  it('the host names of members resolve, but external names do not', async () => {
     const { lines } = await runProgram(
       `import dns from 'node:dns/promises';
        import os from 'node:os';

@@ -82,8 +82,8 @@ class BodyHarness implements Harness {
   }
 
   /**
-   * Does a dry run that only loads the file, to check that the test exists. Load errors are left for the search to
-   * report.
+   * Does a dry run that only loads the file, to check that the test exists. Load errors are reported later, when the
+   * seeds run.
    */
   async verify(playOnce: () => Promise<unknown>): Promise<void> {
     let count = 1;

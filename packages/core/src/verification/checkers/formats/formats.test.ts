@@ -65,7 +65,7 @@ describe('a history means the same in each format (F1)', () => {
     expect(checkLinearizable(events)).toMatchObject({ result: 'valid', model: 'cas-register', keys: 1 });
   });
 
-  test('the reason for a timeout is not a value', () => {
+  test('the `:timed-out` marker is not read as the operation’s value', () => {
     const { events } = readHistory(LOG);
     expect(events[2]).toMatchObject({ type: 'info', f: 'write', value: null });
   });
@@ -152,7 +152,7 @@ describe("Jepsen's values (F4)", () => {
       .map(([process, type, f, value]) => `{:process ${process} :type :${type} :f :${f} :value ${value}}`)
       .join('\n');
 
-  test('[key value] of independent keys is distinguished from a plain pair, and split by key', () => {
+  test('Jepsen’s [key value] tuples are split by key, and are not confused with plain pairs', () => {
     const keyed = readHistory(
       edn(
         [0, 'invoke', 'write', '[1 5]'],
@@ -227,7 +227,7 @@ describe("Jepsen's values (F4)", () => {
     );
   });
 
-  test('transactions without a function are recognized by their steps, as Elle reads them', () => {
+  test('events without `f` are recognized as transactions by their steps, as in Elle', () => {
     const lines = `{:process 0, :type :invoke, :value [[:r 1 nil] [:append 2 1]]}
 {:process 1, :type :invoke, :value [[:w "x" 1]]}
 {:process 0, :type :ok, :value [[:r 1 []] [:append 2 1]]}

@@ -13,11 +13,14 @@ export interface Pending {
   call: Call;
   action: number;
   readonly slot: number;
-  /** The caller's id for the operation. Only a trace needs it. */
+  /** The caller's id for the operation. It is needed only for a `Trace`, which records the linearization order. */
   readonly operation: number;
 }
 
-/** The resumable search for the configurations that are possible after one operation, `target`, returns. */
+/**
+ * The resumable search for the configurations that are possible after one operation, `target`, returns. A configuration
+ * is a model state plus the set of operations that are already linearized ("placed") in it.
+ */
 export interface Round {
   target: Pending;
   /** The operations in progress at this return, by slot. */
@@ -62,9 +65,9 @@ export const STEPS_PER_STATE = 1_000;
  * then the search tries the orders of operations in progress that end with this one.
  *
  * Three reductions speed up the search without losing an answer:
- * - A read that is possible in the current state, or a write that a write placed now overwrites, is *covered*: when it
+ * - A read that is possible in the current state, or a write hidden by the write being placed, is *covered*: when it
  *   returns, it may count as placed at this moment. It is not placed eagerly, because its effect may still be needed.
- * - If the model allows it, operations are placed early only if others take what they give (`candidates.ts`).
+ * - If the model allows it, operations are placed early only if others depend on their effect (`candidates.ts`).
  * - Operations of unknown outcome that do the same count as one kind. If two configurations differ only in what they
  *   used or cover, only the better one is kept (`configurations.ts`).
  */
@@ -112,7 +115,10 @@ export class FrontierSearch {
     return this.#used.steps;
   }
 
-  /** The measure that limits apply to: configurations explored, or more if they took many steps. */
+  /**
+   * The measure that limits apply to: the number of configurations explored, or the equivalent in steps if that is
+   * higher.
+   */
   get effort(): number {
     return Math.max(this.states, this.steps / STEPS_PER_STATE);
   }
@@ -147,7 +153,7 @@ export class FrontierSearch {
     return pending;
   }
 
-  /** Supplies the response of an operation that was opened as `awaited`. */
+  /** Supplies the response of an operation that was opened with `awaited`, that is, before its response was known. */
   setResponse(pending: Pending, call: Call): void {
     pending.call = call;
     pending.action = this.#machine.action(call);

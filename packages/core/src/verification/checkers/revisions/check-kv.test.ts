@@ -6,7 +6,7 @@ import { createPicker, type RandomInt } from '../clients.test-support.ts';
 import { checkKv, formatHistory, type HistoryEvent, type KvAnswered, type KvAsked } from '../index.ts';
 import { KvState, matches } from './kv-state.ts';
 
-/** Polder's own store, adapted to the checker's request format. */
+/** Polder's own store, adapted to the checker's format, in which `KvAsked` is a request and `KvAnswered` a response. */
 class Store {
   readonly #machine = new KvStateMachine();
   #sequence = 0;
@@ -272,13 +272,13 @@ describe('checkKv on example histories (V3)', () => {
     expect(checkKv(without).result).toBe('invalid');
   });
 
-  test('an unknown write explains a revision that no other write claims, but only once (D6)', () => {
+  test('a write of unknown outcome can account for at most one unclaimed revision (D6)', () => {
     expect(checkKv(history(...putA(1, 'x'), ...putA(2, 'y', 3), ...readA(3, 3, 'y', 3))).result).toBe('valid');
     expect(checkKv(history(...putA(1, 'x'), ...putA(2, 'y', 4))).result).toBe('invalid');
     expect(checkKv(history(...putA(2, 'y', 3))).violation?.sentence).toContain('no write can have made revision 2');
   });
 
-  test('a read that reveals what a revision changed narrows many indeterminate writes to one', () => {
+  test('reads identify which indeterminate write created each revision, so the search stays small', () => {
     const unknown = Array.from({ length: 30 }, (_, i) => putA(i, `v${i}`)).flat();
     const reads = Array.from({ length: 30 }, (_, i) => readA(100 + i, i + 2, `v${i}`, i + 2)).flat();
     const verdict = checkKv(history(...unknown, ...reads));
@@ -286,7 +286,7 @@ describe('checkKv on example histories (V3)', () => {
     expect(verdict.states).toBeLessThan(1000);
   });
 
-  test('an unknown write cannot explain a revision from before it began', () => {
+  test('a write of unknown outcome cannot account for a revision from before it began', () => {
     const read = readA(3, 3, 'y', 3);
     expect(checkKv(history(...putA(2, 'y', 3), ...read, ...putA(1, 'x'))).result).toBe('invalid');
   });

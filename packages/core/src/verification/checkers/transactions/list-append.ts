@@ -56,7 +56,7 @@ export class ListAnalysis {
       }
       const order = this.#inferOrder(list);
       if (order !== null) this.#addOrder(list, order);
-      // With dirty reads, incompatible orders are tolerated, but they must not hide a G0.
+      // If dirty reads are allowed, incompatible orders are tolerated, but they must not hide a write cycle (G0).
       else if (allowsDirtyReads) this.#addWriteOrder(findLongest(list.reads)?.elements ?? []);
     }
     return updates;
@@ -64,6 +64,7 @@ export class ListAnalysis {
 
   /** Assigns the steps of a transaction to their keys, and compares its reads with its own earlier steps. */
   #indexSteps(transaction: Transaction, updates: Update[]): void {
+    // For each key: the list that the transaction read last (`base`), and its appends since then (`own`).
     const local = new Map<number, { base: readonly number[] | null; own: number[] }>();
     const ownAppends = new Set<number>();
     for (const step of transaction.steps) {
@@ -191,6 +192,7 @@ export class ListAnalysis {
     this.#checkOwnOrder(order);
     const observed = new Set(order);
     const live = this.#addWriteOrder(order);
+    // Committed appends that no read observed. They come after all observed elements.
     const late: number[] = [];
     for (const { transaction, element } of appends) {
       if (dependencies.hasHappened(transaction.id) && !observed.has(element)) late.push(element);
@@ -207,7 +209,7 @@ export class ListAnalysis {
     }
   }
 
-  /** Adds the ww dependencies between the elements whose writers did not fail, and returns these elements. */
+  /** Adds the write-write dependencies between the elements whose writers did not fail, and returns these elements. */
   #addWriteOrder(order: readonly number[]): readonly number[] {
     const live = order.filter((element) => this.#dependencies.isLive(element));
     for (const [at, element] of live.entries())

@@ -413,7 +413,7 @@ describe('other anomalies and edge cases', () => {
     expect(verdict.violations[0]?.sentence).toContain('was over (event 1) when T1 began (event 2)');
   });
 
-  test('a transaction of unknown outcome may commit late or never, and has committed if it was read (D6)', () => {
+  test('an indeterminate transaction may commit late or never, but has committed if it was observed (D6)', () => {
     const unseen = sequentialHistory([0, 'txn', [['append', 'x', 1]], '', 'info'], [1, 'txn', [['r', 'x', []]], '']);
     expect(checkTransactions(unseen, { model: 'strict-serializable' }).result).toBe('valid');
     const late = sequentialHistory(

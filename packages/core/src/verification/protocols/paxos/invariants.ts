@@ -23,7 +23,7 @@ type Pending = { readonly after: number } & (
 
 /** The observed state of one member. */
 interface ObservedMember {
-  /** The fields from `pending` to `promised` are reset at each crash. */
+  /** Promises and acceptances that are not durable yet. This field and the next four are reset at each crash. */
   pending: Pending[];
   commitIndex: number;
   appliedIndex: number;
@@ -71,7 +71,10 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
   #proposals = new Map<number, Proposal>();
   /** For each index, the proposal that a majority has accepted in one ballot. */
   #chosen = new Map<number, ChosenValue>();
-  /** Number of indexes whose chosen entry was applied as a no-op, because it followed entries of a newer leader. */
+  /**
+   * Number of indexes whose chosen entry was applied as a no-op, because it came from an older leader than the entries
+   * before it.
+   */
   late = 0;
   #configurations: ChosenConfiguration[];
   /** Indexes with a proposed configuration that nobody has learned yet. The voters for later indexes are undecided. */
@@ -95,6 +98,7 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
     return { late: this.late };
   }
 
+  /** Whether the member is idle at this index, with nothing further committed. */
   restsAt(index: number, { commitIndex }: ReplicaStatus): boolean {
     return commitIndex === index;
   }
@@ -295,7 +299,8 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
     const chosen = this.#chosen.get(entry.index);
     if (chosen === undefined) this.violated('Chosen', `index ${entry.index} was applied before anything was chosen`);
     else if (chosen.fingerprint !== fingerprint) {
-      // Only a no-op may replace the chosen entry, which happens if it follows entries of a newer leader.
+      // The chosen entry may be replaced only by a no-op, which happens if it came from an older leader than the
+      // entries before it.
       if (entry.origin !== null || entry.command.length > 0) {
         this.violated('Chosen', `index ${entry.index} was applied as something that was not chosen`);
       }

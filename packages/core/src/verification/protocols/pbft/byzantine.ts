@@ -13,6 +13,10 @@ import { PBFT_RULES } from '../../../consensus/pbft/rules.ts';
 import { json } from '../../simulation/json-codecs.ts';
 import { createSigner, decodeFrame, encodeFrame, invalidSignature, tryDecodeFrame } from './frames.ts';
 
+/**
+ * The ways to misbehave. `two proposals` is equivocation, `old news` replays captured frames, `far numbers` skips
+ * sequence numbers, and `noise` sends malformed frames.
+ */
 export const BEHAVIOURS = [
   'honest',
   'silent',
@@ -77,6 +81,7 @@ export class ByzantineMember extends Archived {
     this.#proofs = new Proofs({ member, members, window, signer: createSigner(member), rules: PBFT_RULES });
   }
 
+  /** Number of messages that this member has tampered with. */
   get lies(): number {
     return this.#tamperCount;
   }
@@ -100,7 +105,7 @@ export class ByzantineMember extends Archived {
   }
 
   /**
-   * Supports a member's suspicion of the primary, but only towards that member. Sends it either this member's own
+   * Backs a member's suspicion of the primary, but tells only that member. Sends it either this member's own
    * suspicion or a forged quorum.
    */
   #supportSuspicion(suspicion: Suspicion): void {

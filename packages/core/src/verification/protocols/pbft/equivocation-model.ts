@@ -201,8 +201,8 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
   }
 
   /**
-   * Returns the view changes that the Byzantine member can send. It claims to have prepared nothing, or either batch if
-   * it has a certificate for that batch.
+   * Returns the view changes that the Byzantine member can send. Each claims either that nothing was prepared, or that
+   * a batch was prepared for which the member has a certificate.
    */
   #byzantineViewChanges(said: readonly number[]): readonly number[] {
     if (this.#options.viewChange === false) return [];

@@ -12,6 +12,7 @@ import { json, jsonMap } from '../../simulation/json-codecs.ts';
 import type { RunContext } from '../../simulation/protocol.ts';
 import { hashEntry, StoreInvariants } from '../store/invariants.ts';
 
+/** A follower's acknowledgement. As in `Vote`, `after` is the number of the write that must be durable first. */
 interface Acknowledgement {
   readonly term: number;
   readonly index: number;

@@ -39,8 +39,11 @@ class Member {
   boot = 0;
   /** Records that are durable. */
   log: RegisterRecord[] = [];
+  /** Records that are not durable yet. `mark` is the write's sequence number. */
   unsynced: { mark: number; record: RegisterRecord }[] = [];
+  /** Outgoing messages that wait for earlier writes to become durable. */
   held: Send[] = [];
+  /** The sequence number of the last durable write. */
   persisted = 0;
   wallMs: number;
   alive = false;
@@ -101,7 +104,7 @@ export class RegistersCluster {
     return [...this.members.keys()];
   }
 
-  /** Changes the membership and starts new members. Notifies all members, or only those in `told`. */
+  /** Changes the membership and starts new members. Notifies all members, or only those in `notify`. */
   move(voters: readonly number[], { learners = [], notify }: MoveOptions = {}): void {
     const { epoch, first, voters: before } = this.#membership;
     const members = [...voters, ...learners].sort((a, b) => a - b);
@@ -165,6 +168,7 @@ export class RegistersCluster {
     member.boot = 0;
   }
 
+  /** Sends a request to member `id`, and returns the request's ID. */
   ask(id: number, request: RegisterRequest): number {
     const requestId = ++this.#lastId;
     this.step(id, { type: 'request', id: requestId, request });
@@ -191,7 +195,10 @@ export class RegistersCluster {
     return this.ask(id, { type: 'read', key, ...requestDefaults(level), ...more } as RegisterRequest);
   }
 
-  /** Writes to a key that keeps siblings. `context` says what the client has seen. */
+  /**
+   * Writes to a key that keeps siblings (concurrent values). `more.context` identifies the values that the client has
+   * seen.
+   */
   writeSibling(id: number, key: string, value: string | null, more: Partial<SiblingWriteRequest> = {}): number {
     const bytes = value === null ? null : utf8(value);
     const rest = { level: 'eventual', degradeTo: null, timeoutUs: 300 * MS, token: null } as const;

@@ -39,6 +39,7 @@ const MAINTAINED_BYTES = 4 * 1024;
 /** The invariant checkers of a run. */
 export interface Checkers<Message> {
   readonly invariants: Observer<Message>;
+  /** Checks the lease guarantees given to clients. */
   readonly promises: LeaseSafety;
   /** Called with the result of every entry that a member applies. */
   onResult(result: KvResult): void;
@@ -50,6 +51,7 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
   readonly #options: StoreOptions<Message, Rules>;
   readonly #protocol: LogProtocol<Message, Rules>;
   readonly #directoryOf: (member: number) => number;
+  /** Hooks for injected bugs. By default they change nothing. */
   readonly #sabotage: Sabotage<Message, Rules>;
   readonly #invariants: Observer<Message>;
   readonly #checkers: Checkers<Message>;
@@ -143,8 +145,7 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
   }
 
   #injectRot(pick: number): void {
-    // Data written by an older version has no checksums until the backfill reaches it, so corruption there is
-    // undetectable.
+    // Data written by an older version has no checksums until they are backfilled, so corruption there is undetectable.
     if (this.#durable?.openStore?.checksums.state !== 'complete') return;
     this.#storage?.rot.scheduleCorruption(pick);
     this.#invariants.watches.rotten.add(this.#environment.member);

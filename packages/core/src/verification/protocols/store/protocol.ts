@@ -75,6 +75,7 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
   implements ProtocolRun<StoreTypes>
 {
   readonly invariants: Invariants;
+  /** Checks the lease guarantees given to clients. */
   readonly promises: LeaseSafety;
   readonly #leaseLiveness: LeaseLiveness;
   readonly #protocol: LogProtocol<Message, Rules>;
@@ -151,7 +152,7 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
   }
 
   onCrashed(host: number): void {
-    // A just-admitted applicant already has its new ID, and has not participated under either ID.
+    // A replacement member that was just admitted already has its new ID, but has not participated under either ID.
     this.invariants.onCrash(this.#identities.get(host).member);
   }
 
@@ -168,6 +169,7 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
   counts(): Readonly<Record<string, number>> {
     const { elections, appliedIndex, acknowledgedIndex, snapshotsInstalled, membershipChanges } = this.invariants;
     const { keepAliveCount: leasesKeptAlive, expiredCount: leasesRanOut } = this.promises;
+    // 1 if the `membershipWalk` fault has finished growing, replacing and shrinking the cluster.
     const walked = isWalkComplete(this.#configuration) ? 1 : 0;
     return {
       elections,
@@ -199,9 +201,9 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
   }
 
   /**
-   * Whether the simulator may truncate this member's log. It excludes two cases that no protocol survives. First, a
-   * former sole voter could forget that others have joined, and elect itself. Second, a member could forget a removal,
-   * and elect a leader together with removed voters that do not know of it.
+   * Whether the simulator may truncate this member's log. Two cases are excluded, because no protocol survives them.
+   * First, a former sole voter could forget that others have joined, and elect itself. Second, a member could forget a
+   * removal, and form a quorum with voters that do not know that they were removed.
    */
   mayLoseEnd(member: number): boolean {
     const { members, nextMember } = this.#configuration;
@@ -277,7 +279,7 @@ function areEqual(a: Uint8Array | null, b: Uint8Array | null): boolean {
 
 // ── Frames ────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** Reads the kind of a frame, which follows the sender's directory. */
+/** Reads the kind of a frame, which follows the ID of the sender's data directory. */
 function kindOf(frame: Uint8Array): number {
   const reader = new ByteReader(frame);
   reader.varint();

@@ -1,6 +1,6 @@
 /**
- * Clients that watch and read the store at each member, through crashes and restarts. Their results go through the same
- * checker as those of real clients.
+ * Simulated clients that watch and read the store at each member, through crashes and restarts. Their results go
+ * through the same checker as those of real clients. In this file, "told" means reported to a client.
  */
 
 import { compareBytes, EMPTY_BYTES, equalBytes } from '../../../base/bytes.ts';
@@ -23,8 +23,8 @@ import { type ToldChange, ToldRevisions, type ToldState } from '../../checkers/i
 import { json, jsonMap, jsonSet } from '../../simulation/json-codecs.ts';
 
 /**
- * The `keen` client reads its watch immediately. The `slow` client lags, so the store must look up its changes in the
- * history.
+ * The `keen` client reads its watch immediately. The `slow` client lags, so the store must look up its changes in older
+ * revisions.
  */
 const READERS = ['keen', 'slow'] as const;
 /** The `new` client watches from the current revision; the others resume after the last revision that they received. */
@@ -63,8 +63,8 @@ export class WatchHistory extends Archived {
   #revisionAtStart = new Map<number, number>();
   #events = 0;
   /**
-   * Members whose store may be corrupt without knowing it yet. Their watch clients pause, because these clients are not
-   * part of a saved run and so must not affect when the corruption is detected.
+   * Members whose store may have undetected corruption. Their watch clients pause: these clients are not saved with the
+   * run, so they must not affect when the corruption is detected.
    */
   rotten = new Set<number>();
 
@@ -80,6 +80,7 @@ export class WatchHistory extends Archived {
     return this.#events;
   }
 
+  /** The checker for everything that was reported to clients. */
   get told(): ToldRevisions {
     return this.#reported;
   }
@@ -113,6 +114,7 @@ export class WatchHistory extends Archived {
     return this.#reported.next(watch) - 1;
   }
 
+  /** Checks and records a notification that a watch has received. */
   onTold(member: number, watch: string, news: WatchNews): void {
     if (news.type === 'compacted') return this.#reported.add({ type: 'compacted', watch, from: news.from });
     const changes = news.events.map((event) => {

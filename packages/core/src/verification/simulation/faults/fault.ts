@@ -148,6 +148,7 @@ export const FAULTS = {
       sentence: () => 'every link works again',
     },
   ),
+  /** Sets the network conditions, such as latency, loss and bandwidth. */
   weather: defineFault(
     { weather },
     {
@@ -298,8 +299,8 @@ export const FAULTS = {
         `member ${id}'s clock drifts by ${driftPpm} ppm and jumps by ${stepMs} ms`,
     },
   ),
-  // A member with a damaged disk may stop, which is safe (zoo rule R24). So the disk faults allow it to stop without a
-  // violation.
+  // A member with a damaged disk may stop, which is safe (zoo rule R24). So the disk faults call `excuse`, after which
+  // stopping is not a violation.
   diskError: defineFault(
     {
       member,
@@ -373,6 +374,7 @@ export const FAULTS = {
       sentence: (fault) => `a bit of member ${fault.member}'s store rots`,
     },
   ),
+  /** Bit rot: flips a bit of a file that was already synced. */
   rot: defineFault(
     { member, file, offset, bit: integer(0, 7) },
     {

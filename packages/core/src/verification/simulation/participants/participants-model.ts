@@ -1,6 +1,6 @@
 /**
- * Turns participants into a model for the explorer. A state consists of each member's memory, disk and timers, and the
- * messages in flight.
+ * Turns participants (user-defined protocol members) into a model for the explorer. A state consists of each member's
+ * memory, disk and timers, and the messages in flight.
  */
 import { assert, defined, unreachable } from '../../../base/assert.ts';
 import { type ExplorationBounds, type ExplorationReport, exploreModel } from '../../explore/exploration.ts';
@@ -31,12 +31,16 @@ interface WorldState {
   readonly messages: readonly string[];
   /** Number of operations that clients have sent. */
   readonly asked: number;
+  /** The remaining budgets of timeouts, crashes and duplicates. */
   readonly timeouts: number;
   readonly crashes: number;
   readonly duplicates: number;
 }
 
-/** `draws` are the random numbers that the participant draws in this step, in order. */
+/**
+ * `draws` are the random values that the participant gets in this step, in order. A delivery with `keeps` leaves the
+ * message in flight, which duplicates it.
+ */
 type Action = { readonly draws: readonly number[] } & (
   | { readonly type: 'deliver'; readonly envelope: string; readonly keeps: boolean }
   | { readonly type: 'timer'; readonly member: number; readonly name: string }
@@ -46,11 +50,11 @@ type Action = { readonly draws: readonly number[] } & (
 );
 
 /**
- * If a draw has more possible values than this, this many are sampled first, to see whether the value only sets a
- * timer.
+ * A random choice with more possible values than this is first tried with this many samples, to see whether it affects
+ * only a timer.
  */
 const SAMPLES = 16;
-/** If a draw has more possible values than this, only the samples are tried. */
+/** For a random choice with more possible values than this, only the samples are tried. */
 const MAX_VALUES = 1_000;
 const TOO_MANY_DRAWS = 'some combinations of random numbers, because a step draws too many';
 /** Default state limit. Without one, a large exploration would end only when memory runs out. */

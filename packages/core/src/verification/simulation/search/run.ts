@@ -68,8 +68,8 @@ const DEFAULTS = {
 /** About one in this many seeds gets the `afterwards` fault, once the members are idle. */
 const AFTERWARDS_SEEDS = 4;
 /**
- * The liveness deadline in multiples of `paceUs`. It applies first to operations succeeding after the fault phase, then
- * to pending responses.
+ * The liveness deadline, in multiples of `paceUs`. It applies twice: until operations succeed again after the fault
+ * phase, and then until pending operations get their responses.
  */
 const PROGRESS_PACES = 60;
 /**
@@ -105,7 +105,7 @@ export class Run<Types extends ProtocolTypes> {
   #view: LiveView<Types>;
   #trace: Trace | null;
   #script: Script<Types> | null = null;
-  /** The turn count at which the members were last found unsettled; -1 if never checked. */
+  /** The value of `simulation.turns` when the members were last found not to have converged; -1 if never checked. */
   #unsettledAt = -1;
 
   constructor(spec: Spec<Types>, seed: number, options: RunOptions = {}) {
@@ -295,8 +295,8 @@ export class Run<Types extends ProtocolTypes> {
   }
 
   /**
-   * May inject the `afterwards` fault. The decision uses its own random stream, so it does not affect the rest of the
-   * run. The fault hits only a member that the others can do without: they have all data and form a majority.
+   * May inject the scenario's `afterwards` fault. The decision uses its own random stream, so it does not affect the
+   * rest of the run. The fault hits a member only if the others have all data and form a majority.
    */
   #injectAfterwards(): boolean {
     const { simulation } = this;

@@ -14,6 +14,7 @@ import { addReports, unseen } from './search.ts';
 import { milliseconds, type ScenarioOptions, seconds } from './spec.ts';
 import { parseTrace } from './trace.ts';
 
+/** Workloads for the `Recorder` test members: they broadcast and answer a `tell`, and never answer a `stay`. */
 const broadcasts = direct('tells', 'none', ({ fresh }) => ({ f: 'tell', key: '', value: fresh() }));
 const silent = direct('silent', 'none', ({ fresh }) => ({ f: 'stay', key: 'k', value: fresh() }));
 
@@ -105,7 +106,7 @@ describe('a scenario', () => {
 describe('the invariants of a scenario', () => {
   const broken = generalRaft({ rules: { ...RAFT_RULES, majority: () => 1 } }).sometimes('', () => true);
 
-  it('are all of the protocol’s invariants by default, or else only those that `always` names', () => {
+  it('all of the protocol’s invariants are checked, unless `always` names some', () => {
     const seen = (raftScenario: typeof broken): Set<string> => {
       const { violations } = raftScenario.run({ from: 11, seeds: 2 });
       return new Set(violations.map(({ rule }) => rule));
@@ -116,7 +117,7 @@ describe('the invariants of a scenario', () => {
     expect([...seen(broken.always(raft.leaderCompleteness))]).toContain('Leader Completeness');
   });
 
-  it('exclude the participants’ invariants if `always` names other ones', () => {
+  it('the participants’ invariants are skipped if `always` names other ones', () => {
     const always = [{ name: 'Nobody lives', holds: () => 'somebody lives' }];
     const strict = shortScenario({ replicas: recorders(1, { always }) }).workload(broadcasts);
     expect(strict.record(1).violation).toMatchObject({ rule: 'Nobody lives', sentence: 'somebody lives' });
@@ -124,7 +125,7 @@ describe('the invariants of a scenario', () => {
     expect(strict.always({ rule: 'Another' }).record(1).violation).toBeNull();
   });
 
-  it('include custom ones, which are checked after every event and end the run when violated', () => {
+  it('custom invariants are checked after every event, and a violation ends the run', () => {
     const report = shortScenario()
       .workload(broadcasts)
       .always({ name: 'Few events', holds: ({ simulation }) => simulation.events < 100 || 'a hundred events' })

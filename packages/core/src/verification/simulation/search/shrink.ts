@@ -8,8 +8,8 @@ import type { RunReport } from './run-state.ts';
 import { generateVariations, type ScriptStep, type Trace, type TracedFrame } from './trace.ts';
 
 /**
- * Number of timing variations to try: `group` when removing a group of operations, and `mostOfAll` when removing all
- * but the last quarter.
+ * Number of timing variations to try per candidate. `group` applies when removing a group of operations, and
+ * `mostOfAll` when removing all but the last quarter of them.
  */
 const VARIATIONS = { group: 8, mostOfAll: 30 } as const;
 /** The maximum number of events over all variations of one candidate, so that only short runs get many variations. */
@@ -178,8 +178,8 @@ class Shrinker {
   }
 
   /**
-   * Adds the operations after the fault phase to the trace, so that it no longer depends on the workload. A liveness
-   * violation appears only while clients keep sending, so its trace stays unchanged.
+   * Adds the operations after the fault phase to the trace, so that it no longer depends on the workload. The trace of
+   * a liveness violation stays unchanged, because that violation appears only while clients keep sending.
    */
   *#completeTrace(): ShrinkSearch<void> {
     const { trace } = this.#report;

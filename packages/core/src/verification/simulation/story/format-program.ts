@@ -1,4 +1,7 @@
-/** Formats the story of a program in the program's terms: requests, files, timers, and the lines that caused them. */
+/**
+ * Formats the story (failure report) of a Node program in the program's terms: requests, files, timers, and the source
+ * lines that caused them. A moment is one line of the story. A `did` event holds a program's action in its `deed`.
+ */
 import { formatDuration, formatMilliseconds, plural, printable } from '../../checkers/drawing/describe.ts';
 import type { ProgramAction, SourceLine } from '../program-action.ts';
 import type { Json } from '../protocol.ts';
@@ -36,7 +39,7 @@ export function tell(steps: readonly StoryStep[], maxMoments: number = Number.PO
   return formatProgramSteps(steps, maxMoments).map(({ atUs, text }) => ({ atUs, text }));
 }
 
-/** Programs are repetitive, so their recurring moments are collapsed whenever there is a limit. */
+/** Programs are repetitive, so recurring moments are collapsed whenever `maxMoments` is finite. */
 function formatProgramSteps(steps: readonly StoryStep[], maxMoments: number): Moment[] {
   const all = groupIntoMoments(steps);
   const identity = (pattern: string): string => pattern;

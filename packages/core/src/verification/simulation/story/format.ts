@@ -1,4 +1,4 @@
-/** Formats a story as plain sentences. */
+/** Formats a story (the report of a failed run) as plain sentences. */
 import { formatDuration, labelOperation, printable, truncate } from '../../checkers/drawing/describe.ts';
 import { describeViolation } from '../errors.ts';
 import { describeFault, type Fault } from '../faults/index.ts';
@@ -18,7 +18,10 @@ const EFFECTS = ['changed', 'leads', 'storing', 'sent', 'answered'] as const;
 /** A reaction within this time after a request shares its line. A later reaction gets its own line. */
 const SAME_LINE_US = 100;
 
-/** Formats steps that are not program actions. See `tell` for the parameters. */
+/**
+ * Formats the steps of a protocol, as opposed to those of a Node program. Shortens the result to about `maxMoments`
+ * lines.
+ */
 export function formatProtocolSteps(
   steps: readonly StoryStep[],
   maxMoments: number = Number.POSITIVE_INFINITY,

@@ -1,5 +1,5 @@
 /**
- * Records the story of a run as data: client operations, messages, state changes and faults. It
+ * Records a run's story (its report): client operations, messages, state changes and faults. It
  * watches a run that somebody else drives:
  *
  *   const recorder = new StoryRecorder(run);
@@ -28,7 +28,10 @@ interface ObservedRun<Types extends ProtocolTypes>
   readonly clients: Pick<NonNullable<Run<Types>['clients']>, 'history' | 'processOf' | 'memberOf'> | null;
 }
 
-/** An event that reached a member and waits for its next turn. `cause` is the ID of the step that led to it, or -1. */
+/**
+ * An event that reached a member and waits for the member's next turn (batch of events). `cause` is the ID of the step
+ * that led to it, or -1.
+ */
 interface Arrival {
   readonly event: WorldEvent;
   readonly cause: number;
@@ -171,6 +174,7 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
     // Record state changes first, because they happened before the action.
     this.#recordChanges(member);
     const { name, lines, byClient, isFollowed } = report;
+    // `asked` is the step in which a client invoked the operation. A `did` event holds the program's action in `deed`.
     const asked = this.#requests.get(report.operation) ?? -1;
     const [after = -1, sent = -1] = [report.after, report.sent].map((number) => this.#actionSteps.get(number));
     const sending = this.steps[sent];

@@ -142,7 +142,10 @@ export class SimulatedDisk extends Archived {
     this.#failures.push({ type, code });
   }
 
-  /** The number of crash points in the latest event that had any, and the maximum over all events. Both start at 0. */
+  /**
+   * The number of crash points (see `onStep`) in the most recent event that had any, and the maximum in any event. Both
+   * start at 0.
+   */
   get steps(): { readonly latest: number; readonly most: number } {
     return this.#steps;
   }
@@ -169,7 +172,10 @@ export class SimulatedDisk extends Archived {
     this.#full = full;
   }
 
-  /** Cancels all planned failures. Existing damage remains. */
+  /**
+   * Cancels all injected failures that have not happened yet, and clears the disk-full condition. Existing damage
+   * remains.
+   */
   calm(): void {
     this.#interruption = null;
     this.#failures = [];

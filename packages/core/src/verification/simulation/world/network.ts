@@ -105,7 +105,7 @@ export class SimulatedNetwork extends Archived {
   observer: NetworkObserver | null = null;
   /** If set, collects what network faults did to each affected frame. Not part of the saved state. */
   record: FrameOverride[] | null = null;
-  /** Names frames for `record`. */
+  /** Gives frames the identifiers that `record` uses. */
   readonly names = new FrameNames();
   /** Called with the kind and the receiver of each frame that is sent. Not part of the saved state. */
   onKind: ((kind: number, to: number) => void) | null = null;
@@ -146,8 +146,8 @@ export class SimulatedNetwork extends Archived {
   }
 
   /**
-   * Starts a replay: from now on, faults affect only the frames in `overrides`. The result reports whether each of them
-   * was sent.
+   * Starts a replay: from now on, faults affect only the frames in `overrides`. The returned `fates` tell whether each
+   * of these frames was sent.
    */
   playBack(overrides: readonly FrameOverride[]): Pick<PlannedFrames, 'fates'> {
     this.#planned = new PlannedFrames(overrides, ({ from, to, kind }) => this.#stream(this.#link(from, to), kind));

@@ -27,7 +27,7 @@ export function elect(cluster: PaxosCluster, candidate: number, voters: readonly
   cluster.runUntil(() => cluster.member(candidate).status()?.role === 'leader', 3_000_000);
 }
 
-/** Writes until one write succeeds. Throws a `Violation` if none does in time. */
+/** Retries a write until it succeeds. Throws a `Violation` after `withinUs`; `why` completes its message. */
 function mustWrite(cluster: PaxosCluster, member: number, withinUs: number, why: string): void {
   let id = cluster.propose(member, put('through'));
   const succeeded = (): boolean => {
@@ -39,7 +39,9 @@ function mustWrite(cluster: PaxosCluster, member: number, withinUs: number, why:
   throw new Violation('Liveness', `no write succeeded within ${withinUs / 1_000_000} s, ${why}`, cluster.nowUs);
 }
 
-/** The leader's next entry reaches nobody, but the one after it does. Then the leader dies (zoo rule M2). */
+/**
+ * One entry of the leader reaches no other member, but the following entry does. Then the leader crashes (zoo rule M2).
+ */
 export const gapBeforeLastEntry: PaxosSchedule = (sabotage, seed, recording) => {
   const cluster = newCluster({ seed, members: 3, sabotage }, recording);
   elect(cluster, 1, [2, 3]);
@@ -100,7 +102,7 @@ export const entriesOfOldLeader: PaxosSchedule = (sabotage, seed, recording) => 
   for (let i = 0; i < 8; i++) cluster.propose(1, put(`left ${i}`));
   cluster.run(10_000);
   cluster.crash(1);
-  // Member 3 is elected without member 2's promise, and chooses fewer entries.
+  // Member 3 is elected without member 2's promise, so it never learns of these entries.
   elect(cluster, 3, [4, 5]);
   // Only member 3's client learns that its write was chosen.
   const recoveredIndex = cluster.member(3).status()?.lastIndex ?? 0;
