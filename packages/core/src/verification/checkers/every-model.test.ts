@@ -171,7 +171,7 @@ const randomHistory = (model: string, maxCount: number): fc.Arbitrary<HistoryEve
     .map(([codes, choices]) => buildHistory(buildShape(codes.length, choices), pickKinds(model, codes)));
 
 describe.each(MODELS)('%s (L1)', (model) => {
-  test('the verdict, its prefix and its order are right on every history of up to three operations (D6)', () => {
+  test('the verdict and its counterexample are correct for every history of up to three operations (D6)', () => {
     const seen = { valid: 0, invalid: 0, unknown: 0 };
     const kinds = (KINDS[model] as readonly OperationTemplate[]).length;
     for (const count of [1, 2, 3]) {
@@ -250,8 +250,8 @@ describe.each(MODELS)('%s (L1)', (model) => {
     for (let seed = 0; seed < CLIENT_RUNS; seed++) {
       const pick = createPicker(seed);
       const kinds = KINDS[model] as readonly OperationTemplate[];
-      const isCorrect = generateHistory(getReferenceModel(model), kinds, pick, 100, model === 'queue' ? 2 : 4);
-      for (const events of [isCorrect, withAlteredResult(isCorrect, pick)]) {
+      const validHistory = generateHistory(getReferenceModel(model), kinds, pick, 100, model === 'queue' ? 2 : 4);
+      for (const events of [validHistory, withAlteredResult(validHistory, pick)]) {
         const columns = toColumns(events, plain, String);
         const searchWith = (options: SearchOptions): KeySearchResult | null =>
           new KeySearch(events, columns, columns.events[0] as Int32Array, plain, options).run(100_000);

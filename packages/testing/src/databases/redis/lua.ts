@@ -191,9 +191,9 @@ export class Lua {
     this.#withBytes(`${PRELUDE}=redis\0`, (at) =>
       c._luaL_loadbuffer(this.#state, at, PRELUDE.length, at + PRELUDE.length),
     );
-    const callback = c.addFunction(() => this.#onCall(), 'ii');
+    const onCallPointer = c.addFunction(() => this.#onCall(), 'ii');
     const imported = c.addFunction((state) => {
-      c._lua_pushcclosure(state, callback, 1);
+      c._lua_pushcclosure(state, onCallPointer, 1);
       return 1;
     }, 'ii');
     c._lua_pushcclosure(this.#state, imported, 0);
@@ -327,7 +327,7 @@ export class Lua {
   }
 }
 
-/** A variable, not a literal in `import`, so that bundlers and the compiler ignore the optional package. */
+/** The name is in a variable so that bundlers and the compiler do not try to resolve this optional package. */
 const PACKAGE: string = 'wasmoon-lua5.1';
 let loading: Promise<Lua> | undefined;
 
