@@ -132,10 +132,10 @@ class ReadRepairCounter {
     return this.#total;
   }
 
-  wrap(turn: Measure): Measure {
+  wrap(measure: Measure): Measure {
     return async (durationMs) => {
       const before = await this.#count();
-      const slice = await turn(durationMs);
+      const slice = await measure(durationMs);
       this.#total += (await this.#count()) - before;
       return slice;
     };
@@ -155,8 +155,8 @@ class ReadRepairCounter {
 export function formatRegisters(report: RegistersReport): string {
   const { members, valueBytes, keys, rounds, sliceMs, rows } = report;
   const lines = [
-    `${members} members, ${valueBytes} B values, ${keys} keys a level, ${rounds} x ${sliceMs} ms of each row in turns, medians; all over gRPC`,
-    'operation       callers  requests/s    p50 ms    p99 ms  server µs/request  loader share  of KV puts  of etcd’s  rounds a read',
+    `${members} members, ${valueBytes} B values, ${keys} keys per level, over gRPC; each row is the median of ${rounds} interleaved slices of ${sliceMs} ms`,
+    'operation       callers  requests/s    p50 ms    p99 ms  server µs/request  loader CPU %   vs KV put    vs etcd  RTTs per read',
   ];
   for (const row of rows) {
     const rate = (operation: RegisterRow['operation']): number | undefined =>

@@ -35,7 +35,8 @@ export const SETUPS = {
   },
 } satisfies Readonly<Record<string, SetUp>>;
 
-export const OUTAGES = {
+/** The loads under which the outage is simulated: `waiting` is closed-loop, and `steady` is open-loop. */
+export const LOAD_MODELS = {
   waiting: '200 callers, who wait for their answers',
   steady: '700 calls per second, whatever happens',
 } as const;
@@ -115,7 +116,7 @@ class Target {
 export interface OutageResult {
   /** Calls that succeeded in time. */
   readonly answered: number;
-  /** Requests whose response no caller received. */
+  /** Wasted requests: the service handled them, but no caller received the response. */
   readonly unheard: number;
   /** Time from the service's recovery until goodput is back, or null if it never is. */
   readonly recoveredS: number | null;
@@ -123,7 +124,7 @@ export interface OutageResult {
 
 export async function simulateOutage(
   setUp: keyof typeof SETUPS,
-  outage: keyof typeof OUTAGES,
+  outage: keyof typeof LOAD_MODELS,
   seed: number,
 ): Promise<OutageResult> {
   const clock = new VirtualPlatform(seed);
@@ -155,7 +156,7 @@ export async function simulateOutage(
   }
 }
 
-function startLoad(outage: keyof typeof OUTAGES, clock: VirtualPlatform, call: () => Promise<void>): void {
+function startLoad(outage: keyof typeof LOAD_MODELS, clock: VirtualPlatform, call: () => Promise<void>): void {
   const isOver = (): boolean => clock.now() >= DURATION_SECONDS * 1_000;
   if (outage === 'steady') {
     const next = (): void => {
@@ -195,13 +196,13 @@ const SEEDS = [1, 2, 3];
 
 /** One library's results: the counts are means over all seeds, and the recovery time is the maximum. */
 export interface MeasuredOutage extends OutageResult {
-  readonly outage: keyof typeof OUTAGES;
+  readonly outage: keyof typeof LOAD_MODELS;
   readonly library: string;
 }
 
 export async function measureOutages(): Promise<MeasuredOutage[]> {
   const measured: MeasuredOutage[] = [];
-  for (const outage of Object.keys(OUTAGES) as (keyof typeof OUTAGES)[]) {
+  for (const outage of Object.keys(LOAD_MODELS) as (keyof typeof LOAD_MODELS)[]) {
     for (const library of Object.keys(SETUPS) as (keyof typeof SETUPS)[]) {
       const runs: OutageResult[] = [];
       for (const seed of SEEDS) runs.push(await simulateOutage(library, outage, seed));
@@ -221,13 +222,14 @@ export async function measureOutages(): Promise<MeasuredOutage[]> {
 
 export function formatOutages(outages: readonly MeasuredOutage[]): string {
   const lines = [
+    // The last column is the recovery time.
     '| 100 seconds of | library | calls answered | requests that nobody got an answer to | as before after |',
     '|---|---|---:|---:|---:|',
   ];
-  for (const { outage, library, answered, unheard, recoveredS } of outages) {
+  for (const { outage, library, answered, unheard: wasted, recoveredS } of outages) {
     const recovery = recoveredS === null ? 'not at all' : recoveredS === 0 ? 'less than 1 s' : `${recoveredS} s`;
     lines.push(
-      `| ${OUTAGES[outage]} | ${library} | ${answered.toLocaleString('en')} | ${unheard.toLocaleString('en')} | ${recovery} |`,
+      `| ${LOAD_MODELS[outage]} | ${library} | ${answered.toLocaleString('en')} | ${wasted.toLocaleString('en')} | ${recovery} |`,
     );
   }
   return lines.join('\n');

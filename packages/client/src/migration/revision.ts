@@ -9,11 +9,12 @@ const MAX_IN_FLIGHT = 256;
 /** Raising the revision by this much takes a few minutes. */
 const MAX_REVISION_GAP = 1_000_000;
 
-/** Throws if the revision is too far below the wanted one. */
-export function checkRevisionGap(current: number, targetRevision: number): void {
-  const gap = targetRevision - current;
+/** Throws if the destination's revision is too far below the source's. */
+export function checkRevisionGap(destinationRevision: number, sourceRevision: number): void {
+  const gap = sourceRevision - destinationRevision;
   if (gap <= MAX_REVISION_GAP) return;
-  const text = `The target is at revision ${current}, and the source at ${targetRevision}. Each revision costs one write, and ${gap} would take too long.`;
+  const text = `The target is at revision ${destinationRevision}, and the source at ${sourceRevision}. Each revision costs one write, and ${gap} would take too long.`;
+  // Only a restore can skip revisions, so the user must back up the still empty store and then restore it.
   const advice = `Restore a backup of the empty target with --bump-revision ${gap}, and copy into that.`;
   throw misused(
     `${text} ${advice} If no other system compares fencing tokens, copy without raising the revision (--no-raise).`,

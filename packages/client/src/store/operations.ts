@@ -4,12 +4,12 @@ import { misused, wrongArgument } from '../support/error.ts';
 import { checkOptions } from '../support/options.ts';
 import type { Bytes, GetResult, Lease, Span } from './types.ts';
 
-/** A precondition of a transaction. Build one with `key(…)`, or use the `held` of a lock or a job. */
+/** A precondition of a transaction. Build one with `key(…)`, or use `lock.held` or `job.held`. */
 export interface Condition {
   readonly condition: true;
 }
 
-/** A step of a transaction. Build one with `put`, `get` or `del`, or use a job's `done`. */
+/** A step of a transaction. Build one with `put`, `get` or `del`, or use `job.done`. */
 export interface Operation {
   readonly operation: true;
 }
@@ -73,8 +73,8 @@ export type Step = Operation &
         readonly success: readonly Operation[];
         readonly failure: readonly Operation[];
         /**
-         * Identifies the nested transaction among the buffered writes of `transact`, which rejects a nested transaction
-         * without a key.
+         * `transact` buffers its writes by key, and buffers this nested transaction under this key. Required inside
+         * `transact`.
          */
         readonly key?: Uint8Array;
       }
@@ -180,7 +180,7 @@ export function spanOf(keyOrSpan: Bytes | Span): KeySpan {
     const from = bytes(keyOrSpan.prefix);
     return { from, to: afterPrefix(from) };
   }
-  // `afterPrefix` returns empty bytes for an unbounded range. An empty string is more likely an unset variable.
+  // Empty bytes mean "unbounded", but an empty string is probably an unset variable, so reject it.
   if (keyOrSpan.to === '')
     throw misused('The end of a span is an empty string. Omit `to` to select all keys from `from` on.');
   return { from: bytes(keyOrSpan.from), to: keyOrSpan.to === undefined ? ALL : bytes(keyOrSpan.to) };

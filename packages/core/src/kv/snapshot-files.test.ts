@@ -65,6 +65,7 @@ describe('inspecting a snapshot', () => {
   });
 });
 
+// `KvSnapshotFounder` rewrites a snapshot so that a new cluster can be bootstrapped from it.
 describe('a snapshot for a new cluster', () => {
   it('can skip the old cluster’s later revisions, forcing clients that saw one to read again (K16)', () => {
     const machine = createUsedMachine();

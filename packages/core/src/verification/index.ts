@@ -18,6 +18,7 @@ export {
 } from './protocols/paxos/searches.ts';
 export * from './protocols/pbft/index.ts';
 export * from './protocols/plan/index.ts';
+// Like `raft`, but without support for `Scenario.explore`, so that bundlers can drop that code.
 export { raftWithoutExplorer } from './protocols/raft/definition.ts';
 export { Invariants } from './protocols/raft/invariants.ts';
 export type { RaftOutcome, RaftRequest, RaftSimulationOptions, RaftTypes } from './protocols/raft/protocol.ts';
@@ -34,6 +35,7 @@ export {
 export * from './protocols/registers/index.ts';
 export type { Outcome } from './protocols/store/cluster.ts';
 export { noSabotage, type Sabotage } from './protocols/store/sabotage.ts';
+// Timeouts that are ten times shorter than the defaults.
 export { QUICK } from './protocols/store/types.ts';
 export { type KeyOptions, kv, type Mix, READ_HEAVY, WRITE_HEAVY } from './protocols/store/workloads/kv.ts';
 export { withLeases } from './protocols/store/workloads/leases.ts';

@@ -51,7 +51,8 @@ const BY_CALLER = -1;
 
 /**
  * The state of one call as it passes through the stages. A cancellation has a depth: the stage at that depth turns it
- * into an outcome, and deeper stages cannot override it. The frame awaits at most one promise per call at a time.
+ * into an outcome, and deeper stages cannot override it. The frame (`Frame`) is the loop that runs the stages. It
+ * awaits at most one promise per call at a time.
  */
 export class Call {
   readonly runtime: Runtime;
@@ -157,6 +158,7 @@ export class Call {
 
   /** Whether this attempt is a retry, or runs within one. */
   get isRetry(): boolean {
+    // `repeats` is true if the enclosing call's attempt is a retry.
     return this.attempt > 1 || (this.options?.parent?.repeats ?? false);
   }
 
@@ -337,7 +339,10 @@ export class Call {
     }
   }
 
-  /** Records the work's result, unless the call was abandoned in the same tick: its signal is then already aborted. */
+  /**
+   * Records the work's result. Ignores it if a cancellation abandoned the work just before the result was delivered,
+   * because the work's signal is already aborted, and a response body would be unreadable.
+   */
   onResult(value: unknown): void {
     if (!this.abandoned) this.succeed(value);
   }
@@ -358,7 +363,7 @@ export class Call {
     const awaited = Promise.resolve(result);
     this.#awaited = awaited;
     return new Promise((resolve, reject) => {
-      // V8 builds async stack traces only through a promise's own `resolve`, and only if there is no other listener.
+      // Pass `resolve` unwrapped, and add no other listener: otherwise V8 cannot build an async stack trace.
       awaited.then(resolve, reject);
       this.#wake = reject;
       if (!this.isCancelled || this.#isCooperative) return;

@@ -26,6 +26,11 @@ const SINGLE_MEMBER_CRASH_POINTS: readonly [string, number][] = [
   ['sync done', 60],
   ['remove segment done', 1],
 ];
+/**
+ * Crash points while a member installs a peer's snapshot. It creates a store (`create`), writes the snapshot into it
+ * (`fill`), syncs the log record that names the new store (`name`), and removes the old stores. `remove stores soon` is
+ * 1 ms after the removal starts.
+ */
 const INSTALL_CRASH_POINTS: readonly [string, number][] = [
   ['fill done', 0],
   ['name', 0],

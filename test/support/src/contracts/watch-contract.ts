@@ -83,12 +83,12 @@ export function watchContract(name: string, start: () => Promise<ProxiedServer>,
       await expect.poll(() => server.countWatches()).toBe(0);
       const controller = new AbortController();
       const aborted = take(store.watch('ended', { signal: controller.signal }), 1);
-      const broken = take(store.watch('ended/too'), 1);
+      const endedByBreak = take(store.watch('ended/too'), 1);
       await expect.poll(() => server.countWatches()).toBe(2);
       controller.abort();
       expect(await aborted).toEqual([]);
       await store.put('ended/too', '');
-      await broken;
+      await endedByBreak;
       await expect.poll(() => server.countWatches()).toBe(0);
     });
 

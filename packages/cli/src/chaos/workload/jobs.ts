@@ -33,7 +33,7 @@ const BETWEEN_LOCKS_MS = 1_000;
 const BETWEEN_DEPLOYMENTS_MS = 30_000;
 /** How often a holder checks that it still holds its lock or job. */
 const HOLD_CHECK_MS = 100;
-/** The concurrency limits of the job groups that individually added jobs are assigned to. */
+/** The concurrency limit of each group, for jobs that are added one at a time. */
 const GROUP_LIMITS = [1, 1, 1, 3];
 /** Fraction of jobs whose first attempt throws. */
 const FAILING_FRACTION = 0.05;
@@ -128,6 +128,7 @@ class Service {
 
   #add(job: NewJob): Promise<unknown> {
     const task = randomTask(job);
+    // `repeated` does not mean recurring: the add is retried, and the id deduplicates it.
     if (job.kind === 'repeated') return retryUntilAnswered(() => this.#queue.add(task, { id: task.name }));
     if (job.kind !== 'transacted')
       return this.#queue.add(task, { key: job.key, concurrency: job.limit, after: job.afterMs });

@@ -43,7 +43,7 @@ export function findStartCommands(project: Project, namedFile?: string): [StartC
     namedFile === undefined
       ? `${project.folder} has no service: no script of package.json starts a file with Node, and there is no server.js, index.js or the like`
       : `${namedFile} does not exist`;
-  throw new CommandError(ExitCode.unknown, `${reason}. Name the file that listens, as in --init src/server.ts.`);
+  throw new CommandError(ExitCode.unknown, `${reason}. Specify the entry file, as in --init src/server.ts.`);
 }
 
 /**

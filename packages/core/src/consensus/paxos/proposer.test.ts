@@ -27,7 +27,8 @@ describe('a new leader', () => {
       [3, 'newer'],
     ];
     expect(proposedBy(lead(new PaxosBench(options)))).toEqual(expected);
-    // This mutant takes the value of the last promise received, a common misreading of the paper.
+    // The rule `binds` decides whether a reported proposal replaces the best one so far. This mutant always replaces
+    // it, so the last promise received wins: a common misreading of the paper.
     expect(proposedBy(lead(new PaxosBench({ ...options, rules: { binds: () => true } })))).not.toEqual(expected);
   });
 
@@ -69,7 +70,7 @@ describe('a new leader', () => {
     );
   });
 
-  it('promises its own ballot last, so that after a failed campaign it can follow a lower one (PI2)', () => {
+  it('promises its own ballot only to complete a quorum, so it can follow a lower one if it loses (PI2)', () => {
     const candidate = new PaxosBench({ members: 5 });
     candidate.accept(2, 2, []);
     candidate.advanceClock(ELECTION_US);
@@ -248,7 +249,7 @@ describe('a proposal', () => {
     member.accept(2, 2, []);
     member.propose(1);
     member.accept(3, 3, []);
-    // The same leader has a new ballot. It accepted no proposals between the two.
+    // The same leader has a new ballot. It dropped any proposals that arrived between its two ballots.
     member.accept(3, 6, []);
     expect([2, 3].map((leader) => member.sent('forward', leader).length)).toEqual([1, 2]);
   });

@@ -23,7 +23,10 @@ export interface OrderedCommand {
   readonly command: Uint8Array;
 }
 
-/** The payload of one PBFT request: a batch of one member's commands, so that one signature covers them all. */
+/**
+ * A batch of one member's commands, sent as one PBFT request so that one signature covers them all. "Order" in this
+ * file always means such a batch (as in a purchase order), never a sequence.
+ */
 export interface Order {
   /** The member's incarnation number. */
   readonly boot: number;
@@ -31,7 +34,7 @@ export interface Order {
   readonly id: number;
   /** The member knows the final outcome of all sequence numbers up to this one, as in `Origin`. */
   readonly acknowledgedThrough: number;
-  /** The term that this member wants to begin as the timekeeper, or 0 (see `Executor`). */
+  /** The new term that this member requests in order to become the timekeeper, or 0 if it requests none. */
   readonly begins: number;
   /** Empty for a read barrier, which only tells the member up to which index it must execute before it reads. */
   readonly commands: readonly OrderedCommand[];
@@ -232,7 +235,7 @@ function classify(value: unknown): Kind {
   const type = typeof value;
   if (type === 'boolean') return value === true ? 'true' : 'false';
   if (type === 'object') return 'record';
-  if (type === 'function' || type === 'symbol') throw new AssertionError('a result is a plain value');
+  if (type === 'function' || type === 'symbol') throw new AssertionError(`a result must not contain a ${type}`);
   return type;
 }
 

@@ -33,9 +33,11 @@ export function sizeOfEvent(event: WatchEvent): number {
 /** Returns the pair at the revision before the change, unless that is compacted, as etcd does. */
 function findPrevious({ stores, compacted }: VersionedStore, { key, modRevision }: Version): KeyValue | null {
   if (modRevision - 1 < compacted) return null;
-  // Past versions are stored by the generation (block of revisions) in which they were superseded: here, this change's.
+  // Past versions are stored by the generation (block of revisions) in which they were superseded, so the previous
+  // version is in this change's generation.
   const generation = revisionToGeneration(modRevision);
   let previous: Version | null = null;
+  // The scan covers the key's versions before this change. `beforeRevisions` returns the lower bound for the key.
   const [from, to] = [beforeRevisions(generation, key), pastKey(generation, key, modRevision, 0)];
   stores.past.scanBackward(from, to, (_, version) => {
     previous = version;

@@ -12,7 +12,7 @@ import { currentPlan, currentRun, openFiles as files } from './open-files.ts';
 import type { ToWorker } from './opened.ts';
 import { Controls, Diagram, FindingView, Overview, SelectedEvent } from './viewer.tsx';
 
-export const view: View = { Words, Stage };
+export const view: View = { Words: TextPanel, Stage: DiagramPanel };
 
 /** Identifies the last run or served file that this view handled, so that it is not opened again. */
 let lastOpenedKey = '';
@@ -24,16 +24,16 @@ export function openDropped(run: RunStore, file: File): void {
   void files.openFile(file);
 }
 
-function Words({ run }: ViewProps): JSX.Element {
+function TextPanel({ run }: ViewProps): JSX.Element {
   useEffect(() => {
     // The page's own run is not visible in this view.
     run.pause();
     void openInitial(run).catch((error: Error) => (files.problem.value = error.message));
   }, []);
-  return <FileWords files={files} onWatch={() => void showInCluster()} />;
+  return <FilePanel files={files} onWatch={() => void showInCluster()} />;
 }
 
-function Stage(): JSX.Element {
+function DiagramPanel(): JSX.Element {
   return (
     <>
       <Controls files={files} />
@@ -55,12 +55,13 @@ async function openInitial(run: RunStore): Promise<void> {
   }
   const viewState = run.viewState.peek();
   if (EXAMPLES.some(({ id }) => id === viewState)) {
-    // Clears the example's name, because later links refer to whatever is open by then.
+    // Removes the example's name from the URL, so that a link copied later does not reopen the example.
     run.viewState.value = '';
     lastOpenedKey = JSON.stringify(run.plan);
     return openExample(files, viewState);
   }
   const setup = run.setup.peek();
+  // `course` is the source of the run's faults: a bug search, a trace, or none (`calm`).
   const isWorthOpening = setup.course !== 'calm' || run.recording?.ending?.violation != null;
   if (!isWorthOpening || JSON.stringify(run.plan) === lastOpenedKey) {
     if (files.opened.peek() === null && files.progress.peek() === null) await openExample(files, 'stale-read');
@@ -89,14 +90,15 @@ async function showInCluster(): Promise<void> {
 
 // ── The text column ──────────────────────────────────────────────────────────────────────────────────────────────────
 
-interface FileWordsProps {
+interface FilePanelProps {
   readonly files: Files;
   /** Called to show the run in the ring of replicas. */
   readonly onWatch: () => void;
 }
 
-function FileWords({ files, onWatch }: FileWordsProps): JSX.Element {
+function FilePanel({ files, onWatch }: FilePanelProps): JSX.Element {
   const input = useRef<HTMLInputElement>(null);
+  // `opened.told` is the replayed run, or null if the file is not a run.
   const opened = files.opened.value;
   return (
     <div class="file-words">

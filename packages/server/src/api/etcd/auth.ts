@@ -160,6 +160,7 @@ async function withHashedPassword(
   password: string,
   signal: AbortSignal,
 ): Promise<AuthCommand> {
+  // A read barrier, so that the permission check sees the latest users and roles.
   await store.confirm({ signal });
   checkPermission(store, { type: 'auth', command });
   return { ...command, password: await access.hash(password, signal) };
@@ -178,6 +179,7 @@ async function grantCommand(
   const command = { do: 'grantPermission', role, permission } as const;
   const end = upperBound(permission.key, permission.rangeEnd);
   if (end === null || compareBytes(permission.key, end) < 0) return command;
+  // A read barrier, so that the permission check sees the latest users and roles.
   await store.confirm({ signal });
   checkPermission(store, { type: 'auth', command });
   throw etcdError('invalidAuthManagement');

@@ -38,7 +38,10 @@ export interface Identity {
    * request one from the cluster.
    */
   readonly replaces?: boolean;
-  /** Code of the error after which the member decided to replace itself. The next start quarantines the files. */
+  /**
+   * The error code that made the directory unusable. If it is set, the member has decided to replace itself, and the
+   * next start quarantines the files.
+   */
   readonly unusable?: string;
   /**
    * The directory id that the replacement's identity will use. The member announced this id in its replacement request
@@ -83,6 +86,7 @@ export function isLogSegment(name: string): boolean {
  */
 async function checkLogSegments(path: string, storedIdentity: Identity, fileSystem: FileSystem): Promise<Identity> {
   const { lostSegment, ...identity } = storedIdentity;
+  // A member without an id (`number`) has not joined a cluster yet, so it may have no log.
   if (identity.number === undefined && lostSegment === undefined) return storedIdentity;
   const segments = (await fileSystem.readdir(path)).filter(isLogSegment);
   if (segments.length === 0 || (lostSegment !== undefined && !segments.includes(lostSegment))) {
@@ -125,7 +129,7 @@ async function checkStateKind(
     const what = `${path} contains ${describeState(storedKind)}, but was opened for ${describeState(state)}`;
     throw new PolderError('WrongState', `${what}. Nothing was changed. Choose another data directory.`);
   }
-  // Keep a state machine name that was recorded earlier.
+  // The kinds match, so they differ only if one includes the state machine's name. Record that one, which is longer.
   const kindToRecord = storedKind.length > state.length ? storedKind : state;
   if (storedIdentity.state === kindToRecord) return storedIdentity;
   const identity = { ...storedIdentity, state: kindToRecord };
@@ -157,8 +161,8 @@ export async function readIdentity(path: string, fileSystem: FileSystem): Promis
 }
 
 /**
- * Checksums the identity, because a flipped bit would otherwise look like another member's directory. `number` has a
- * separate checksum, because earlier releases add it to the file without updating the checksums.
+ * Checksums the identity, because a flipped bit would otherwise look like another member's directory. The member id
+ * (`number`) has a separate checksum, because earlier releases add it to the file without updating the checksums.
  */
 function computeChecksums({ cluster, member, directory, consensus = RAFT, number }: Identity): number[] {
   const parts = [[cluster, member, directory, consensus], ...(number === undefined ? [] : [number])];

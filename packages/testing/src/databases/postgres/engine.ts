@@ -81,7 +81,7 @@ export class Engine {
   environment: EngineEnvironment = fixedEnvironment();
   #pglite!: Instance;
   #restore: (() => void) | null = null;
-  #loadedLate = false;
+  #triedLoadAfterCheckpoint = false;
   #probe: LockProbe | null = null;
   #awaited: AwaitedLock | null = null;
 
@@ -136,11 +136,11 @@ export class Engine {
   }
 
   /**
-   * Whether PostgreSQL has tried to load a library since `checkpoint`. Such loads fail, because `reset` cannot undo
-   * them.
+   * Whether PostgreSQL has tried to load a library too late, that is, after `checkpoint`. Such an attempt fails,
+   * because `reset` could not undo the load.
    */
   get loadedLate(): boolean {
-    return this.#loadedLate;
+    return this.#triedLoadAfterCheckpoint;
   }
 
   /** Snapshots the current state for `reset`. */
@@ -154,7 +154,7 @@ export class Engine {
   }
 
   reset(): void {
-    this.#loadedLate = false;
+    this.#triedLoadAfterCheckpoint = false;
     this.#restore?.();
   }
 
@@ -183,8 +183,8 @@ export class Engine {
         return 0;
       },
       _dlopen_js: (handle: number) => {
-        this.#loadedLate = this.#restore !== null;
-        return this.#loadedLate ? 0 : load(handle);
+        this.#triedLoadAfterCheckpoint = this.#restore !== null;
+        return this.#triedLoadAfterCheckpoint ? 0 : load(handle);
       },
     };
     // Libraries take their imports from the same objects, and Emscripten needs the signature of each function.
@@ -272,7 +272,7 @@ function snapshotMemory(memory: Uint8Array): (memory: Uint8Array) => void {
   while (zeros.equals(getPage(memory, used - PAGE_BYTES))) used -= PAGE_BYTES;
   const saved = memory.slice(0, used);
   // Memory beyond the snapshot is unallocated, and `malloc` guarantees nothing about its content.
-  return (now) => now.set(saved);
+  return (currentMemory) => currentMemory.set(saved);
 }
 
 /** Returns a function that restores the current files and descriptors. Files are copied on write. */

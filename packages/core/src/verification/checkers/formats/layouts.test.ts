@@ -65,8 +65,8 @@ const utf16 = (text: string): Uint8Array => new Uint8Array(Uint16Array.from(text
 const ENCODINGS: Readonly<Record<string, (text: string) => Uint8Array | string>> = {
   text: (text) => text,
   'UTF-8': utf8,
-  'UTF-8 with a mark': (text) => utf8(`\ufeff${text}`),
-  'UTF-16 with a mark': (text) => utf16(`\ufeff${text}`),
+  'UTF-8 with a BOM': (text) => utf8(`\ufeff${text}`),
+  'UTF-16 with a BOM': (text) => utf16(`\ufeff${text}`),
   'UTF-16': utf16,
 };
 
@@ -97,6 +97,7 @@ test('a history parses the same in any layout, line ending and encoding (F1)', (
 });
 
 test('a randomly corrupted file either parses or throws MalformedHistory (F3)', () => {
+  // An edit is a splice: at offset `at`, it deletes `gone` characters and inserts the string `put`.
   const edit = fc.record({
     at: fc.nat(),
     gone: fc.nat(5),

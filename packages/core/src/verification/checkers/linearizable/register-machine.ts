@@ -19,8 +19,8 @@ export class RegisterMachine implements Machine {
   /** For each action, the value that it expects (-1 for any) and the value that it writes (-1 for none). */
   readonly #expectedValues: number[] = [];
   readonly #writtenValues: number[] = [];
-  readonly #producedTopics: (readonly number[])[] = [];
-  readonly #consumedTopics: (readonly number[])[] = [];
+  readonly #producedValueIds: (readonly number[])[] = [];
+  readonly #consumedValueIds: (readonly number[])[] = [];
 
   constructor(initialValue: unknown) {
     this.#initialValue = initialValue;
@@ -63,16 +63,22 @@ export class RegisterMachine implements Machine {
     return this.#expectedValues[action] === -1 && this.#writtenValues[action] !== -1;
   }
 
+  /** Returns the ids of the values that the action produces, that is, leaves in the register. */
   gives(action: number): readonly number[] {
-    return this.#producedTopics[action] as readonly number[];
+    return this.#producedValueIds[action] as readonly number[];
   }
 
+  /**
+   * Whether the search may postpone the action until another one needs its value. That holds for a plain write, because
+   * it is possible in every state.
+   */
   canWait(action: number): boolean {
     return this.overwrites(action);
   }
 
+  /** Returns the ids of the values that the action consumes, that is, expects to find in the register. */
   takes(action: number): readonly number[] {
-    return this.#consumedTopics[action] as readonly number[];
+    return this.#consumedValueIds[action] as readonly number[];
   }
 
   fresh(): Machine {
@@ -101,8 +107,8 @@ export class RegisterMachine implements Machine {
     this.#actionIds.set(key, action);
     this.#expectedValues.push(expected);
     this.#writtenValues.push(written);
-    this.#producedTopics.push(written < 0 ? [] : [written]);
-    this.#consumedTopics.push(expected < 0 ? [] : [expected]);
+    this.#producedValueIds.push(written < 0 ? [] : [written]);
+    this.#consumedValueIds.push(expected < 0 ? [] : [expected]);
     return action;
   }
 }

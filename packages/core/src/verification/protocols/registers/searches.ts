@@ -56,22 +56,28 @@ export function generalRegisters(
         disk.lost(),
       ),
     )
+    // A request is degraded to a weaker consistency level.
     .sometimes('an answer is served at less than strong', counted('degraded'))
     .sometimes('a read is contended', counted('contended'))
     .sometimes('an outcome is unknown', counted('unknown'))
     .sometimes('a hint is delivered', counted('hintsDelivered'))
     .sometimes('a tombstone is collected', counted('collected'))
+    // A timestamp is rejected because of clock drift.
     .sometimes('a clock is refused', counted('driftRefusals'))
     .sometimes('a strong range is read', counted('ranges'))
     .sometimes('a read finds siblings', counted('siblings'))
+    // A key reaches its sibling limit.
     .sometimes('a key takes no more siblings', counted('full'))
     .sometimes('a session waits', counted('waits'))
     .sometimes('an audit repairs', counted('auditRepairs'))
     .sometimes('a strong read repairs', counted('readRepairs'))
+    // A checkpoint rewrites the log.
     .sometimes('a log is written anew', counted('checkpoints'))
     .sometimes('the members change', counted('moves'))
     .afterwards(disk.truncated())
+    // All replicas quiesce and converge.
     .eventually('all members come to rest and are equal', { withinUs: seconds(10) })
+    // `honestAnswers` checks that responses have a level that the client accepts, and that reads return written values.
     .check(strongLinearizable(INITIAL), causalSessions(INITIAL), keepsInitialData(INITIAL), honestAnswers(INITIAL));
 }
 
@@ -95,6 +101,7 @@ export function registersRaces(
   })
     .workload(levels({ weights: { strong: 70, causal: 0, eventual: 30, weak: 0 }, keys: 1 }))
     .faults(partition(), network.lossy(), network.slow(), clock.jump(400))
+    // All replicas quiesce and converge.
     .eventually('all members come to rest and are equal', { withinUs: seconds(20) })
     .check(strongLinearizable(INITIAL), keepsInitialData(INITIAL), honestAnswers(INITIAL));
 }

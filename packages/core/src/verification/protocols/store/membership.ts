@@ -7,7 +7,7 @@ import { AssertionError, assert, unreachable } from '../../../base/assert.ts';
 import { isUnclaimed, memberOf, RESERVED_FOR_VOTER } from '../../../consensus/configuration.ts';
 import type { Configuration, MembershipChange } from '../../../consensus/replica.ts';
 import type { FaultSource } from '../../simulation/faults/source.ts';
-import { now, source } from '../../simulation/faults/source.ts';
+import { planImmediately, source } from '../../simulation/faults/source.ts';
 import type { Control } from '../../simulation/protocol.ts';
 
 const STEPS = ['grow', 'learn', 'learn', 'exchange', 'exchange', 'shrink', 'demote'] as const;
@@ -35,7 +35,7 @@ export function membershipChange(): FaultSource {
     const leader = scene.leader();
     const step = STEPS[draw(STEPS.length)] ?? 'grow';
     const pick = draw(1 << 16);
-    return leader === 0 ? [] : now({ type: 'control', member: leader, command: control(step, pick) });
+    return leader === 0 ? [] : planImmediately({ type: 'control', member: leader, command: control(step, pick) });
   });
 }
 
@@ -46,7 +46,7 @@ export function membershipChange(): FaultSource {
 export function membershipWalk(): FaultSource {
   return source('membership walk', 12, (scene) => {
     const leader = scene.leader();
-    return leader === 0 ? [] : now({ type: 'control', member: leader, command: control('walk', 0) });
+    return leader === 0 ? [] : planImmediately({ type: 'control', member: leader, command: control('walk', 0) });
   });
 }
 

@@ -1,7 +1,7 @@
 import { COUNT, checkArgument } from '../../../base/argument-checks.ts';
 import { segmentNumber } from '../../../log/format.ts';
 import type { DiskOperation } from '../../../world/world.ts';
-import { type Draw, type FaultSource, now, pickRandom, type Scene, source } from './source.ts';
+import { type Draw, type FaultSource, planImmediately, pickRandom, type Scene, source } from './source.ts';
 
 /**
  * Bit rot affects only files of at least this size, and only their first quarter, because a member can distinguish it
@@ -24,7 +24,7 @@ export const disk = {
     ];
     return source('disk error', 1, (scene, draw) => {
       const [operation, code] = kinds[draw(kinds.length)] as [DiskOperation['type'], string];
-      return now({ type: 'diskError', member: pickRandom(scene.ids, draw), operation, code });
+      return planImmediately({ type: 'diskError', member: pickRandom(scene.ids, draw), operation, code });
     });
   },
 
@@ -75,7 +75,7 @@ export const disk = {
   storeRot(): FaultSource {
     return source('store rot', 1, (scene, draw) => {
       const member = pickRandom(scene.ids, draw);
-      return hasStore(scene, member) ? now({ type: 'storeRot', member, pick: draw(2 ** 30) }) : [];
+      return hasStore(scene, member) ? planImmediately({ type: 'storeRot', member, pick: draw(2 ** 30) }) : [];
     });
   },
 
@@ -98,7 +98,7 @@ export const disk = {
   rot(): FaultSource {
     return source('bit rot', 1, (scene, draw) => {
       const location = pickDurableByte(scene, draw);
-      return location === null ? [] : now({ type: 'rot', ...location, bit: draw(8) });
+      return location === null ? [] : planImmediately({ type: 'rot', ...location, bit: draw(8) });
     });
   },
 
@@ -119,7 +119,7 @@ export const disk = {
       // replaced.
       const maxBytes = segmentNumber(file) === 1 ? Math.max(1, size >> 1) : size;
       const bytes = Math.min(1 + draw(size), maxBytes);
-      return now({ type: 'crash', member, power: true }, { type: 'truncate', member, file, bytes });
+      return planImmediately({ type: 'crash', member, power: true }, { type: 'truncate', member, file, bytes });
     });
   },
 
@@ -127,7 +127,7 @@ export const disk = {
   misdirect(): FaultSource {
     return source('misdirected write', 1, (scene, draw) => {
       const location = pickDurableByte(scene, draw);
-      return location === null ? [] : now({ type: 'misdirect', ...location });
+      return location === null ? [] : planImmediately({ type: 'misdirect', ...location });
     });
   },
 };
@@ -150,7 +150,7 @@ export const clock = {
     checkArgument(COUNT, ppm, 'ppm', 'clock.drift(500)');
     return source('clock drift', 1, (scene, draw) => {
       const member = pickRandom(scene.ids, draw);
-      return now({ type: 'clock', member, driftPpm: draw(2 * ppm + 1) - ppm, stepMs: 0 });
+      return planImmediately({ type: 'clock', member, driftPpm: draw(2 * ppm + 1) - ppm, stepMs: 0 });
     });
   },
 
@@ -158,7 +158,7 @@ export const clock = {
   jump(ms: number): FaultSource {
     checkArgument(COUNT, ms, 'ms', 'clock.jump(1000)');
     return source('clock jump', 1, (scene, draw) =>
-      now({ type: 'clock', member: pickRandom(scene.ids, draw), driftPpm: 0, stepMs: draw(2 * ms + 1) - ms }),
+      planImmediately({ type: 'clock', member: pickRandom(scene.ids, draw), driftPpm: 0, stepMs: draw(2 * ms + 1) - ms }),
     );
   },
 };

@@ -1,6 +1,6 @@
 import { checkArgument, oneOf, optional } from '../../../base/argument-checks.ts';
 import type { Fault, Shape } from './fault.ts';
-import { type Draw, type FaultSource, now, type PlannedStep, type Scene, shuffle, source } from './source.ts';
+import { type Draw, type FaultSource, planImmediately, type PlannedStep, type Scene, shuffle, source } from './source.ts';
 
 type Links = readonly (readonly [number, number])[];
 
@@ -40,7 +40,7 @@ export function partition(shape?: Shape | 'flapping'): FaultSource {
     const shouldFlap = shape === 'flapping' || (shape === undefined && draw(8) === 0);
     const chosen = shape === undefined || shape === 'flapping' ? (shapes[draw(shapes.length)] as Shape) : shape;
     const cut: Fault = { type: 'partition', shape: chosen, links: pickLinks(chosen, scene, draw) };
-    return shouldFlap ? planFlapping(cut, scene, draw) : now(cut);
+    return shouldFlap ? planFlapping(cut, scene, draw) : planImmediately(cut);
   });
 }
 

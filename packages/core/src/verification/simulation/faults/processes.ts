@@ -6,7 +6,7 @@ import {
   type Act,
   type Draw,
   type FaultSource,
-  now,
+  planImmediately,
   type PlannedStep,
   pickRandom,
   type Scene,
@@ -52,10 +52,10 @@ export function crash(options: { readonly loseUnsynced?: boolean; readonly aimed
       if (draw(2) === 0) steps.push({ afterUs, act: { type: 'isolatePeer' } });
       const recoverAfterUs = afterUs + 1 + randomDelay(scene.paceUs, draw);
       if (draw(4) > 0) steps.push({ afterUs: recoverAfterUs, act: { type: 'restart', member: 0 } });
-      return now({ type: 'await', moment: 'any', steps });
+      return planImmediately({ type: 'await', moment: 'any', steps });
     }
     const power = options.loseUnsynced ?? draw(3) > 0;
-    return now({ type: 'crash', member: pickRandom(scene.ids, draw), power });
+    return planImmediately({ type: 'crash', member: pickRandom(scene.ids, draw), power });
   });
 }
 
@@ -70,7 +70,7 @@ function crashInCall(member: number, power: boolean, scene: Scene, draw: Draw): 
   const interrupt = (): Act => ({ type: 'crashInCall', member, step: 1 + draw(draw(4) === 0 ? most : latest), power });
   const afterUs = 1 + draw(scene.paceUs);
   const laterActs: Act[] = [{ type: 'restart', member }, ...(draw(4) === 0 ? [interrupt()] : [])];
-  return [...now(interrupt()), ...laterActs.map((act) => ({ afterUs, act }))];
+  return [...planImmediately(interrupt()), ...laterActs.map((act) => ({ afterUs, act }))];
 }
 
 /** All members lose power at almost the same time, and come back soon. */
@@ -85,7 +85,7 @@ export function blackout(): FaultSource {
       ...crashes,
       { afterUs: scene.paceUs / 100 + draw(scene.paceUs / 2), act: { type: 'recoverAll' } },
     ] as const;
-    return isAimed ? now({ type: 'await', moment: 'any', steps }) : steps;
+    return isAimed ? planImmediately({ type: 'await', moment: 'any', steps }) : steps;
   });
 }
 
@@ -93,7 +93,7 @@ export function blackout(): FaultSource {
 export function restartAll(): FaultSource {
   const endings: readonly Ending[] = ['stop', 'kill', 'power'];
   return source('restart of all', 1, (_, draw) =>
-    now({ type: 'restartAll', how: endings[draw(endings.length)] as Ending }),
+    planImmediately({ type: 'restartAll', how: endings[draw(endings.length)] as Ending }),
   );
 }
 
@@ -115,7 +115,7 @@ export function rollingRestart(options: { readonly graceMs?: number } = {}): Fau
     // A deployment waits until all members are back.
     if (!scene.ids.every((id) => scene.isReady(id))) return [];
     const graceMs = configuredGraceMs ?? Math.ceil(scene.paceUs / 100);
-    return now({ type: 'terminate', member: pickRandom(scene.ids, draw), graceMs });
+    return planImmediately({ type: 'terminate', member: pickRandom(scene.ids, draw), graceMs });
   });
 }
 
@@ -186,7 +186,7 @@ export function rumour(): FaultSource {
     const member = pickRandom(scene.ids, draw);
     return peer === 0 || peer === member
       ? []
-      : now({ type: 'control', member, command: { type: 'unreachable', peer } });
+      : planImmediately({ type: 'control', member, command: { type: 'unreachable', peer } });
   });
 }
 
@@ -201,6 +201,6 @@ export function operator(name: string, command: (to: number) => Control): FaultS
   return source(name, 1, (scene, draw) => {
     const leader = scene.leader();
     const to = pickRandom(scene.ids, draw);
-    return leader === 0 || to === leader ? [] : now({ type: 'control', member: leader, command: command(to) });
+    return leader === 0 || to === leader ? [] : planImmediately({ type: 'control', member: leader, command: command(to) });
   });
 }

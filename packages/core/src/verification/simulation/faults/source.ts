@@ -7,13 +7,13 @@ export interface Scene {
   readonly paceUs: number;
   /** Returns a running member that considers itself the leader, or 0. */
   leader(): number;
-  /** Whether `crash` and `blackout` should be timed to hit critical moments (see `CrashPoint`); default: no. */
+  /** Whether the `crash` and `blackout` faults target crash points (see `CrashPoint`). Default: no. */
   readonly aims?: boolean;
   /** Whether the member runs and takes part in the protocol. */
   isReady(id: number): boolean;
   /**
-   * Returns how many crash points for the `crashInCall` fault the member passed in its latest event that had any, and
-   * the maximum over all its events.
+   * Counts the points within one event at which the `crashInCall` fault can crash the member. `latest` is the count for
+   * the last event that had any, and `most` is the maximum over all events.
    */
   steps?(id: number): { readonly latest: number; readonly most: number };
   /** Whether some of the member's disk operations hang. Default: no. */
@@ -97,6 +97,6 @@ export function shuffle(ids: readonly number[], draw: Draw): number[] {
 }
 
 /** Plans these faults without delay. */
-export function now(...acts: readonly Act[]): PlannedStep[] {
+export function planImmediately(...acts: readonly Act[]): PlannedStep[] {
   return acts.map((act) => ({ afterUs: 0, act }));
 }

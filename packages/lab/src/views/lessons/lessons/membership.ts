@@ -129,7 +129,7 @@ export const membership: Lesson = {
       name: 'Two at once',
       setup: BUGGY,
       before: [...TWO_LEARNERS, ...SPLIT],
-      says: say`Another start, with a mistake: ${C} gave ${D} and ${E} a vote at once, and counts five votes now. ${A} and ${B} could not hear of it, and know of three.`,
+      says: say`A new run, with a mistake: ${C} gave votes to ${D} and ${E} in a single step, and now counts five. ${A} and ${B} were cut off, and still count three.`,
       question: {
         asks: 'Each side gets a write. Who can save it?',
         options: whoSavesOptions({
@@ -153,18 +153,18 @@ export const membership: Lesson = {
         withoutRule: { setup: BUGGY, note: 'only new votes count' },
       },
       before: [...TWO_LEARNERS, ...PROMOTION, differ],
-      says: say`The same again, beside a world with the rule. There, to change the votes, ${C} needed a majority of the old three, and one of the new five.`,
+      says: say`Now compare a run that has a rule. To change the votes, ${C} needs a majority of the old three and a majority of the new five.`,
       question: {
         asks: 'Each side gets a write. Who can save it with the rule?',
         options: whoSavesOptions({
-          right: 'They are more, but the votes of D and E do not count alone until the old majority agrees.',
+          right: 'That side is larger, but it also needs a majority of the old three.',
           both: 'Both sides now need two of the old three, and only one side can have them.',
         }),
       },
       shows: [leads(A), wait(5), ...WRITES],
       because: say`${C} had three of the new five, but only itself of the old three. So the votes did not change, and only one side can save writes.`,
       claims: {
-        'one leads that is heard': ({ end }) => leaderIds(end).length === 1,
+        'exactly one leader is active': ({ end }) => leaderIds(end).length === 1,
       },
     },
     {

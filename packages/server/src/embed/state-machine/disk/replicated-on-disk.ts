@@ -36,7 +36,7 @@ const { compareStatesMs: _, verifyDeterminism: __, ...OPTIONS } = REPLICATED_OPT
 export interface HostedOnDisk<Command, Result, View> {
   readonly host: Host<Applied, Query<View>, QueryResult, DiskMachine<Command, Result, View>>;
   readonly member: Replicated<Command, Result, View>;
-  /** Makes the driver recheck the machine's `damage` and `mayApply`. */
+  /** Makes the driver check again whether the state is corrupt, and whether it may apply entries. */
   readonly wake: () => void;
 }
 
@@ -57,8 +57,9 @@ export async function hostOnDisk<Command, Result, View>(
   const results = withCopiedInput(codecs.result) ?? jsonCodec<Result>();
   let wake = (): void => undefined;
   const createHosted = (location: StorageLocation) => {
-    if (location === null) throw new Error('a member with a data directory has a storage location');
+    if (location === null) throw new Error('Expected a storage location, because dataDirectory is set.');
     const { directory, deliver } = location;
+    // `onDamage` only schedules the driver, so it also serves as a general wake-up.
     wake = location.onDamage;
     const machine = new DiskMachine({ create, commands, results, version, skips, directory, deliver, isSelfChecking });
     return { machine, durable: machine, revision: () => machine.appliedIndex(), close: () => machine.close() };
@@ -68,6 +69,7 @@ export async function hostOnDisk<Command, Result, View>(
     createHosted,
     withSnapshots(options, environment),
   );
+  // `isRead` means that the machine's `apply` reads its command argument, so the command must not be undefined.
   const rules = { codec: codecs.command, check: options.check, isRead: true };
   const member = new Replicated<Command, Result, View>(host, {
     encode: (command) => encodeCommand(command, rules),

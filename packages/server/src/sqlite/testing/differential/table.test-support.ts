@@ -194,8 +194,8 @@ export class Table implements SchemaObject {
   }
 
   /**
-   * Returns the statements with which Prisma rebuilds a table. With foreign keys on, they would delete the rows of
-   * child tables.
+   * Returns the statements with which Prisma rebuilds a table. Run them in a migration, where foreign keys are off.
+   * Otherwise the drop cascades to child tables.
    */
   rebuild(): string[] {
     const { name } = this;
