@@ -113,7 +113,7 @@ const SECTIONS: Readonly<Record<string, Readonly<Record<string, Note>>>> = {
     logLevel: { meaning: 'Lowest level to log' },
     slowRequestMs: {},
     eventLog: { meaning: 'File for [events with vector clocks](CAUSALITY.md)' },
-    eventLogBytes: { default: '64 MiB', meaning: 'Size at which the event log ends' },
+    eventLogBytes: { default: '64 MiB', meaning: 'Maximum size of the event log; logging stops there' },
     breakable: { meaning: 'Let clients inject faults. Never use it in production' },
   },
 };
@@ -214,7 +214,7 @@ values, and warns about unknown variables that begin with \`POLDER_\`, except th
 
 \`--members\` has the form \`name=id@peerHost:peerPort/clientHost:clientPort,…\`. The file also takes a list of objects with these fields.
 
-Set \`--auto-compaction-retention\`: a store that nobody compacts reaches its quota. The leader compacts with its own settings.
+Set \`--auto-compaction-retention\`: a store that nobody compacts reaches its quota. Only the current leader's value takes effect.
 
 ${sections.join('\n\n')}
 
@@ -226,8 +226,7 @@ ${formatTable(['field', 'meaning', 'default'], timing)}
 
 ## Members in several regions
 
-Every write takes at least one round trip between the leader and a majority. Try the defaults first. With round trips of 300 ms they
-kept their leader, and replaced a silent one in 2 s (three members, each with \`polder slow MEMBER --one-way --delay-ms 150\`).
+Every write takes at least one round trip between the leader and a majority. Try the defaults first. With round trips of 300 ms there were no spurious elections, and failover took 2 s (three members, each with \`polder slow MEMBER --one-way --delay-ms 150\`).
 
 If leaders change although no member fails, set \`heartbeatUs\` to the longest round trip and \`electionTimeoutUs\` to ten times that. Keep
 \`proposalTimeoutUs\` above twice the election timeout, which is how long an election can take. For 300 ms, give all members this file:
