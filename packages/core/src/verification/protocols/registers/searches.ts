@@ -25,60 +25,63 @@ export function generalRegisters(
   options: RegistersSimulationOptions = {},
   settings: Partial<ScenarioOptions<RegistersTypes>> = {},
 ): Scenario<RegistersTypes> {
-  return scenario<RegistersTypes>({
-    name: 'registers',
-    replicas: (seed, members) => {
-      const initialSize = seed % 2 === 0 ? 3 : 5;
-      // When a trace is replayed, `members` includes the spares. Any other member count means a cluster without spares.
-      const hasSpares = seed % 4 < 2 && (members === undefined || members === initialSize + SPARES);
-      if (hasSpares) return registers(initialSize, { ...SMALL_LIMITS, changes: { spares: SPARES, seed }, ...options });
-      return registers(members ?? initialSize, { ...SMALL_LIMITS, ...options });
-    },
-    clients: 5,
-    faultPhaseUs: seconds(3),
-    ...resolveAliases(settings),
-  })
-    .workload(levels({ siblings: true, ranges: true }))
-    .faults(
-      swarm(
-        partition(),
-        network.any(),
-        network.slow(),
-        crash(),
-        blackout(),
-        pause(),
-        freeze(),
-        clock.drift(500),
-        clock.jump(60_000),
-        disk.error(),
-        disk.full(),
-        disk.slow(),
-        disk.lost(),
-      ),
-    )
-    // A request is degraded to a weaker consistency level.
-    .sometimes('an answer is served at less than strong', counted('degraded'))
-    .sometimes('a read is contended', counted('contended'))
-    .sometimes('an outcome is unknown', counted('unknown'))
-    .sometimes('a hint is delivered', counted('hintsDelivered'))
-    .sometimes('a tombstone is collected', counted('collected'))
-    // A timestamp is rejected because of clock drift.
-    .sometimes('a clock is refused', counted('driftRefusals'))
-    .sometimes('a strong range is read', counted('ranges'))
-    .sometimes('a read finds siblings', counted('siblings'))
-    // A key reaches its sibling limit.
-    .sometimes('a key takes no more siblings', counted('full'))
-    .sometimes('a session waits', counted('waits'))
-    .sometimes('an audit repairs', counted('auditRepairs'))
-    .sometimes('a strong read repairs', counted('readRepairs'))
-    // A checkpoint rewrites the log.
-    .sometimes('a log is written anew', counted('checkpoints'))
-    .sometimes('the members change', counted('moves'))
-    .afterwards(disk.truncated())
-    // All replicas quiesce and converge.
-    .eventually('all members come to rest and are equal', { withinUs: seconds(10) })
-    // `honestAnswers` checks that responses have a level that the client accepts, and that reads return written values.
-    .check(strongLinearizable(INITIAL), causalSessions(INITIAL), keepsInitialData(INITIAL), honestAnswers(INITIAL));
+  return (
+    scenario<RegistersTypes>({
+      name: 'registers',
+      replicas: (seed, members) => {
+        const initialSize = seed % 2 === 0 ? 3 : 5;
+        // When a trace is replayed, `members` includes the spares. Any other member count means a cluster without spares.
+        const hasSpares = seed % 4 < 2 && (members === undefined || members === initialSize + SPARES);
+        if (hasSpares)
+          return registers(initialSize, { ...SMALL_LIMITS, changes: { spares: SPARES, seed }, ...options });
+        return registers(members ?? initialSize, { ...SMALL_LIMITS, ...options });
+      },
+      clients: 5,
+      faultPhaseUs: seconds(3),
+      ...resolveAliases(settings),
+    })
+      .workload(levels({ siblings: true, ranges: true }))
+      .faults(
+        swarm(
+          partition(),
+          network.any(),
+          network.slow(),
+          crash(),
+          blackout(),
+          pause(),
+          freeze(),
+          clock.drift(500),
+          clock.jump(60_000),
+          disk.error(),
+          disk.full(),
+          disk.slow(),
+          disk.lost(),
+        ),
+      )
+      // A request is degraded to a weaker consistency level.
+      .sometimes('an answer is served at less than strong', counted('degraded'))
+      .sometimes('a read is contended', counted('contended'))
+      .sometimes('an outcome is unknown', counted('unknown'))
+      .sometimes('a hint is delivered', counted('hintsDelivered'))
+      .sometimes('a tombstone is collected', counted('collected'))
+      // A timestamp is rejected because of clock drift.
+      .sometimes('a clock is refused', counted('driftRefusals'))
+      .sometimes('a strong range is read', counted('ranges'))
+      .sometimes('a read finds siblings', counted('siblings'))
+      // A key reaches its sibling limit.
+      .sometimes('a key takes no more siblings', counted('full'))
+      .sometimes('a session waits', counted('waits'))
+      .sometimes('an audit repairs', counted('auditRepairs'))
+      .sometimes('a strong read repairs', counted('readRepairs'))
+      // A checkpoint rewrites the log.
+      .sometimes('a log is written anew', counted('checkpoints'))
+      .sometimes('the members change', counted('moves'))
+      .afterwards(disk.truncated())
+      // All replicas quiesce and converge.
+      .eventually('all members come to rest and are equal', { withinUs: seconds(10) })
+      // `honestAnswers` checks that responses have a level that the client accepts, and that reads return written values.
+      .check(strongLinearizable(INITIAL), causalSessions(INITIAL), keepsInitialData(INITIAL), honestAnswers(INITIAL))
+  );
 }
 
 /**
@@ -91,19 +94,21 @@ export function registersRaces(
   settings: Partial<ScenarioOptions<RegistersTypes>> = {},
 ): Scenario<RegistersTypes> {
   const timing = { ...QUICK_REGISTERS, exchangeUs: 1_000_000, auditUs: 3_000_000, retryUs: 150_000 };
-  return scenario<RegistersTypes>({
-    name: 'registers-races',
-    replicas: (_, members = 3) => registers(members, { ...SMALL_LIMITS, timing, ...options }),
-    clients: 8,
-    thinkUs: 4_000,
-    latency: { type: 'exponential', minUs: 200, meanUs: 8_000 },
-    ...settings,
-  })
-    .workload(levels({ weights: { strong: 70, causal: 0, eventual: 30, weak: 0 }, keys: 1 }))
-    .faults(partition(), network.lossy(), network.slow(), clock.jump(400))
-    // All replicas quiesce and converge.
-    .eventually('all members come to rest and are equal', { withinUs: seconds(20) })
-    .check(strongLinearizable(INITIAL), keepsInitialData(INITIAL), honestAnswers(INITIAL));
+  return (
+    scenario<RegistersTypes>({
+      name: 'registers-races',
+      replicas: (_, members = 3) => registers(members, { ...SMALL_LIMITS, timing, ...options }),
+      clients: 8,
+      thinkUs: 4_000,
+      latency: { type: 'exponential', minUs: 200, meanUs: 8_000 },
+      ...settings,
+    })
+      .workload(levels({ weights: { strong: 70, causal: 0, eventual: 30, weak: 0 }, keys: 1 }))
+      .faults(partition(), network.lossy(), network.slow(), clock.jump(400))
+      // All replicas quiesce and converge.
+      .eventually('all members come to rest and are equal', { withinUs: seconds(20) })
+      .check(strongLinearizable(INITIAL), keepsInitialData(INITIAL), honestAnswers(INITIAL))
+  );
 }
 
 /** The scenarios of `polder hunt`, by name. */

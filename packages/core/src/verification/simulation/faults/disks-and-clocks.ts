@@ -1,7 +1,7 @@
 import { COUNT, checkArgument } from '../../../base/argument-checks.ts';
 import { segmentNumber } from '../../../log/format.ts';
 import type { DiskOperation } from '../../../world/world.ts';
-import { type Draw, type FaultSource, planImmediately, pickRandom, type Scene, source } from './source.ts';
+import { type Draw, type FaultSource, pickRandom, planImmediately, type Scene, source } from './source.ts';
 
 /**
  * Bit rot affects only files of at least this size, and only their first quarter, because a member can distinguish it
@@ -158,7 +158,12 @@ export const clock = {
   jump(ms: number): FaultSource {
     checkArgument(COUNT, ms, 'ms', 'clock.jump(1000)');
     return source('clock jump', 1, (scene, draw) =>
-      planImmediately({ type: 'clock', member: pickRandom(scene.ids, draw), driftPpm: 0, stepMs: draw(2 * ms + 1) - ms }),
+      planImmediately({
+        type: 'clock',
+        member: pickRandom(scene.ids, draw),
+        driftPpm: 0,
+        stepMs: draw(2 * ms + 1) - ms,
+      }),
     );
   },
 };

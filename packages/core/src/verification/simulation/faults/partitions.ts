@@ -1,6 +1,14 @@
 import { checkArgument, oneOf, optional } from '../../../base/argument-checks.ts';
 import type { Fault, Shape } from './fault.ts';
-import { type Draw, type FaultSource, planImmediately, type PlannedStep, type Scene, shuffle, source } from './source.ts';
+import {
+  type Draw,
+  type FaultSource,
+  type PlannedStep,
+  planImmediately,
+  type Scene,
+  shuffle,
+  source,
+} from './source.ts';
 
 type Links = readonly (readonly [number, number])[];
 

@@ -6,9 +6,9 @@ import {
   type Act,
   type Draw,
   type FaultSource,
-  planImmediately,
   type PlannedStep,
   pickRandom,
+  planImmediately,
   type Scene,
   source,
 } from './source.ts';
@@ -203,6 +203,8 @@ export function operator(name: string, command: (to: number) => Control): FaultS
   return source(name, 1, (scene, draw) => {
     const leader = scene.leader();
     const to = pickRandom(scene.ids, draw);
-    return leader === 0 || to === leader ? [] : planImmediately({ type: 'control', member: leader, command: command(to) });
+    return leader === 0 || to === leader
+      ? []
+      : planImmediately({ type: 'control', member: leader, command: command(to) });
   });
 }
