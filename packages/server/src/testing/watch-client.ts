@@ -28,7 +28,7 @@ interface WatchResponse {
   readonly compact_revision: string;
   readonly cancel_reason: string;
   readonly fragment: boolean;
-  readonly readEvents: readonly { readonly type: string; readonly kv: KeyValue; readonly prev_kv: KeyValue | null }[];
+  readonly events: readonly { readonly type: string; readonly kv: KeyValue; readonly prev_kv: KeyValue | null }[];
 }
 
 export type Call = (request: object) => Promise<Record<string, never>>;
@@ -134,7 +134,7 @@ export class WatchStream {
   /** Resolves with `count` events, however many responses they span. */
   async events(count: number): Promise<readonly string[]> {
     const events: string[] = [];
-    while (events.length < count) events.push(...(await this.next()).readEvents.map(formatEvent));
+    while (events.length < count) events.push(...(await this.next()).events.map(formatEvent));
     return events;
   }
 
@@ -163,12 +163,12 @@ function formatResponse(response: WatchResponse): string {
     ...(compacted === '0' ? [] : [`compacted ${compacted}`]),
     ...(reason === '' ? [] : [JSON.stringify(reason)]),
     ...(response.fragment ? ['fragment'] : []),
-    response.readEvents.map(formatEvent).join(', '),
+    response.events.map(formatEvent).join(', '),
   ];
   return words.filter((word) => word !== '').join(' ');
 }
 
-function formatEvent({ type, kv, prev_kv: before }: WatchResponse['readEvents'][number]): string {
+function formatEvent({ type, kv, prev_kv: before }: WatchResponse['events'][number]): string {
   return `${type} ${formatPair(kv)}${before ? ` was ${formatPair(before)}` : ''}`;
 }
 

@@ -42,9 +42,9 @@ export async function readState(client: Client): Promise<{ revision: bigint | un
 export async function readRevisionsThrough(stream: WatchStream, last: number): Promise<number[]> {
   const revisions: number[] = [];
   while ((revisions.at(-1) ?? 0) < last) {
-    const { readEvents, canceled } = await stream.next();
+    const { events, canceled } = await stream.next();
     if (canceled) throw new Error(`the watch was canceled after revision ${revisions.at(-1)}`);
-    revisions.push(...readEvents.map(({ kv }) => Number(kv.mod_revision)));
+    revisions.push(...events.map(({ kv }) => Number(kv.mod_revision)));
   }
   return revisions;
 }

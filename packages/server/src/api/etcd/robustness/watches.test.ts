@@ -27,8 +27,8 @@ test('a progress notification never overtakes the events of a watch that is catc
   stream.requestProgress();
   const revisions: number[] = [];
   let response = await stream.next();
-  for (; response.readEvents.length > 0; response = await stream.next()) {
-    revisions.push(...response.readEvents.map(({ kv }) => Number(kv.mod_revision)));
+  for (; response.events.length > 0; response = await stream.next()) {
+    revisions.push(...response.events.map(({ kv }) => Number(kv.mod_revision)));
   }
   expect([revisions, Number(response.header.revision)]).toEqual([sequence(2, last), last]);
 });
@@ -73,8 +73,8 @@ test('a stream that is blocked by flow control loses no event of any watch', asy
   stream.resume();
   const seen: [number[], number[]] = [[], []];
   while (seen.some((revisions) => revisions.at(-1) !== last)) {
-    const { watch_id: id, readEvents } = await stream.next();
-    seen[Number(id)]?.push(...readEvents.map(({ kv }) => Number(kv.mod_revision)));
+    const { watch_id: id, events } = await stream.next();
+    seen[Number(id)]?.push(...events.map(({ kv }) => Number(kv.mod_revision)));
   }
   expect(seen).toEqual([sequence(2, last), sequence(2, last).filter((revision) => revision % 10 === 2)]);
 });
@@ -94,7 +94,7 @@ test('a slow watch gets the deletion at which the store was compacted', async ()
   stream.resume();
   let response = await stream.next();
   while (response.watch_id !== '1' || response.created) response = await stream.next();
-  expect(response.readEvents).toMatchObject([{ type: 'DELETE', kv: { mod_revision: String(deletion) } }]);
+  expect(response.events).toMatchObject([{ type: 'DELETE', kv: { mod_revision: String(deletion) } }]);
 });
 
 test('a watch that starts at the compacted revision gets its deletion, also after a restart', async () => {
