@@ -29,7 +29,7 @@ export function writeVectorClock(writer: ByteWriter, clock: VectorClock): void {
 export function readVectorClock(reader: ByteReader): VectorClock {
   const size = reader.varint();
   if (size > MAX_CLOCK_MEMBERS) {
-    throw new PolderError('ClockLimit', `a clock of ${size} members came, above ${MAX_CLOCK_MEMBERS}: it is not read`);
+    throw new PolderError('ClockLimit', `received a clock with ${size} members; the limit is ${MAX_CLOCK_MEMBERS}`);
   }
   const last = recentMemberships[size % recentMemberships.length];
   const cached = last?.ids.length === size ? last : EMPTY_MEMBERSHIP;
@@ -44,7 +44,7 @@ export function readVectorClock(reader: ByteReader): VectorClock {
     if ((ids !== null && id <= previousId) || count === 0) {
       throw new PolderError(
         'MalformedClock',
-        'a clock came with ids that do not ascend or a count of 0: do not trust it',
+        'received a malformed clock: ids must be in ascending order and counts must be above 0',
       );
     }
     ids?.push(id);
@@ -129,7 +129,7 @@ function readVarint(bytes: Uint8Array, cursor: { offset: number }): number {
 export function parseVectorClock(json: string): VectorClock {
   checkArgument(STRING, json, 'json', 'parseVectorClock(clock.toString())');
   if (json.length > MAX_CLOCK_TEXT_LENGTH) {
-    throw new PolderError('ClockLimit', `a clock of ${json.length} characters came: it is not read`);
+    throw new PolderError('ClockLimit', `a clock with ${json.length} characters is too long to parse`);
   }
   let value: unknown;
   try {

@@ -171,7 +171,7 @@ describe('hostile and impossible input', () => {
     expect(({} as Record<string, unknown>)['10']).toBeUndefined();
   });
 
-  test('clocks can be written and read, and equal clocks have equal bytes and equal text (VC6)', () => {
+  test('clocks round-trip, and equal clocks have equal bytes and equal text (VC6)', () => {
     fc.assert(
       fc.property(clock, clock, ([, x], [, y]) => {
         expect(decodeVectorClock(encodeVectorClock(x)).compare(x)).toBe('equal');
@@ -283,7 +283,7 @@ describe('hostile and impossible input', () => {
     ).toBe('MalformedClock');
   });
 
-  test('the largest clock with the longest ids fits into the limit for text (VC8)', () => {
+  test('the largest clock with the longest ids fits within the text length limit (VC8)', () => {
     const longest = Array.from(
       { length: MAX_CLOCK_MEMBERS },
       (_, i) => `${String(i).padStart(4, '0')}${'"'.repeat(251)}`,

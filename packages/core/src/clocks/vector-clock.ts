@@ -25,7 +25,7 @@ export class VectorClock {
   readonly ids: readonly string[];
   private readonly slotCounts: readonly number[];
 
-  /** Without arguments, it creates an empty clock. For other clocks use `tick`, `from` or `fromJson`. */
+  /** Creates an empty clock when called without arguments. For other clocks use `tick`, `from` or `fromJson`. */
   constructor(membership: Membership = NO_MEMBERS, counts: readonly number[] = []) {
     if (!(membership instanceof Membership)) {
       throw invalidArgument(
@@ -52,7 +52,7 @@ export class VectorClock {
     checkArgument(ITERABLE, entries, 'entries', FROM_USAGE);
     for (const entry of entries) {
       if (!Array.isArray(entry))
-        throw invalidArgument(`An entry must be [id, count], and is ${shown(entry)}`, CREATE_USAGE);
+        throw invalidArgument(`An entry must be [id, count], but is ${shown(entry)}`, CREATE_USAGE);
       checkCount(entry[0], entry[1]);
       checkMemberId(entry[0]);
       if (entry[1] > 0) nonZero.push(entry);
@@ -71,7 +71,7 @@ export class VectorClock {
     return new VectorClock(membership, counts);
   }
 
-  /** Creates a clock from a parsed `{"id": count, …}`, of which only own properties count. Throws like `from`. */
+  /** Creates a clock from a parsed `{"id": count, …}`, ignoring inherited properties. Throws like `from`. */
   static fromJson(value: unknown): VectorClock {
     if (typeof value !== 'object' || value === null || Array.isArray(value))
       throw malformedClockError('is not a JSON object');
@@ -132,7 +132,7 @@ export class VectorClock {
     if (!this.#sharesMembership(other)) return this.#mergeSlow(other);
     const mine = this.slotCounts;
     const theirs = other.slotCounts;
-    // If one clock includes the other, it is the result. It can be shared, because clocks are immutable.
+    // If one clock dominates the other, return the dominant clock itself, which is safe because clocks are immutable.
     let slot = findFirstDifferentSlot(mine, theirs);
     if (slot === mine.length) return this;
     if ((mine[slot] as number) > (theirs[slot] as number)) {
@@ -178,7 +178,7 @@ export class VectorClock {
   #sharesMembership(other: VectorClock): boolean {
     if (!(other instanceof VectorClock)) {
       const usage = 'clock.compare(other) or clock.merge(other); VectorClock.fromJson({ alice: 2 }) converts an object';
-      throw invalidArgument(`other must be a VectorClock, and is ${shown(other)}`, usage);
+      throw invalidArgument(`other must be a VectorClock, but is ${shown(other)}`, usage);
     }
     if (this.#membership === other.#membership) return true;
     if (!this.#membership.equals(other.#membership)) return false;
@@ -247,7 +247,7 @@ function findFirstDifferentSlot(mine: readonly number[], theirs: readonly number
   return slot;
 }
 
-/** Returns the first slot from `from` on in which `mine` is less, or one past the last slot. */
+/** Returns the first slot at or after `start` in which `mine` is lower, or one past the last slot. */
 function findFirstLowerSlot(mine: readonly number[], theirs: readonly number[], from: number): number {
   let slot = from;
   while (slot < mine.length && (mine[slot] as number) >= (theirs[slot] as number)) slot++;
@@ -272,13 +272,13 @@ function checkMemberCount(count: number): void {
   if (count <= MAX_CLOCK_MEMBERS) return;
   throw new PolderError(
     'ClockLimit',
-    `a vector clock holds at most ${MAX_CLOCK_MEMBERS} members: retire ids, or give short-lived ones no clock`,
+    `a vector clock holds at most ${MAX_CLOCK_MEMBERS} members: retire ids, or do not track short-lived members`,
   );
 }
 
 function checkCount(id: string, count: unknown): void {
   if (Number.isSafeInteger(count) && (count as number) >= 0) return;
-  throw malformedClockError(`gives ${JSON.stringify(id)} a count that is no integer from 0 to 2^53 − 1`);
+  throw malformedClockError(`gives ${JSON.stringify(id)} a count that is not an integer from 0 to 2^53 − 1`);
 }
 
 function malformedClockError(problem: string): PolderError {

@@ -4,7 +4,9 @@ import type { ReplicaEvent } from './replica.ts';
 import type { ReplicaContext } from './replica-context.ts';
 import { stopAsRemovedEffect } from './stopped-members.ts';
 
-/** The membership status of a message's sender, as this member sees it. */
+/**
+ * The membership status of a message's sender, as this member sees it. `heard` means that its messages are accepted.
+ */
 export type SenderStatus =
   | 'heard'
   /** A committed configuration has removed the sender. */

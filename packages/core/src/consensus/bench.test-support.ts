@@ -38,6 +38,7 @@ export abstract class Bench<Message extends Typed> {
   readonly others: readonly number[];
   readonly effects: Effect<Message>[] = [];
   nowUs = 0;
+  /** The write sequence number of the latest `persist` effect. */
   lastMark = 0;
   readonly #create: (outbox: Outbox<Message>) => Replica<Message>;
   #replica: Replica<Message>;
@@ -135,7 +136,7 @@ export abstract class Bench<Message extends Typed> {
     return writer.finish();
   }
 
-  /** Replaces the replica by a new one that is loaded from its saved state. */
+  /** Replaces the replica with a new instance loaded from the current saved state. */
   reload(): void {
     const reader = new ByteReader(this.saveState());
     this.#replica = this.#createReplica();

@@ -20,7 +20,7 @@ type Effects = readonly Effect<RaftMessage | PaxosMessage>[];
 interface StartOptions {
   /** Index of the last entry in the member's state. */
   readonly snapshotIndex?: number;
-  /** Directory bindings. The one for member 0 holds the cluster id. */
+  /** Directory bindings. The binding for member 0 holds the cluster id. */
   readonly directories: ReadonlyMap<number, number>;
   readonly entries?: readonly Entry[];
   readonly registered?: boolean;
@@ -96,14 +96,14 @@ describe.each([
       expect(sendEffects(effects, 'stranger', 2)).toMatchObject([
         { message: { directory: directoryOf(2), number: 4 } },
       ]);
-      expect(effectsOfType(subject.receiveFromLeader(2, 9, [], cluster), 'warning'), 'once').toEqual([]);
+      expect(effectsOfType(subject.receiveFromLeader(2, 9, [], cluster), 'warning'), 'warns only once').toEqual([]);
     }
     const subject = startMember(own);
     subject.receiveFromLeader(2, 9, [], own);
     expect(subject.bench.status().leader).toBe(2);
   });
 
-  it('follows a leader without a cluster id only if it is in the configuration (RI36, PI22)', () => {
+  it('follows a leader with no cluster id only if that leader is a configured member (RI36, PI22)', () => {
     const subject = startMember(7);
     expect(subject.receiveFromLeader(4, 9, [])).toEqual([]);
     expect(subject.bench.status()).toMatchObject({ term: 2, leader: 0 });
@@ -152,7 +152,7 @@ describe.each([
       const before = waiting.effects.length;
       for (let i = 0; i < 50; i++) waiting.bench.advanceClock(HEARTBEAT_US);
       waiting.bench.persisted();
-      expect(effectsOfType(waiting.effects.slice(before), 'send'), 'it asks nobody').toEqual([]);
+      expect(effectsOfType(waiting.effects.slice(before), 'send'), 'a waiting member sends no messages').toEqual([]);
       expect(waiting.bench.status()).toMatchObject({ role: 'follower', term: 0, configuration: { members: [] } });
       waiting.receiveFromLeader(2, 3, [], 8);
       expect(waiting.bench.status().leader, 'the leader of a third cluster').toBe(0);
@@ -170,7 +170,7 @@ describe.each([
     expect(subject.bench.status().role).not.toBe('follower');
   });
 
-  it('warns if it was restored from a backup to bootstrap a cluster, and a listed peer has one (RI37, PI23)', () => {
+  it('warns if bootstrapping from a backup while a listed peer is already in a cluster (RI37, PI23)', () => {
     const restored = start({ directories: new Map(), registered: false, snapshotIndex: 9 });
     const effects = restored.receive(2, notAMember, 7);
     expect(effectsOfType(effects, 'warning')).toMatchObject([{ code: 'OtherCluster', member: 2 }]);

@@ -35,7 +35,7 @@ const AWAITED = 2 * ID_RANGE;
  */
 const CLUSTER_RECORD = 0;
 
-/** Whether this member's log contains a configuration, and whether that is known to be committed. */
+/** Whether this member's log contains a configuration, and whether that entry is known to be committed. */
 export type BootstrapState = 'none' | 'tentative' | 'committed';
 
 export interface ClusterIdentityOptions {
@@ -124,7 +124,7 @@ export class ClusterIdentity extends Archived {
 
   /** Sets a new cluster id, when this member forces a new cluster after a permanent loss of quorum. */
   reset(cluster: number): void {
-    assert(cluster > 0 && cluster < LEGACY_ID, 'an id is in the range of ids');
+    assert(cluster > 0 && cluster < LEGACY_ID, 'the cluster id is in the valid range');
     this.#cluster = cluster;
     this.#write(cluster);
   }
@@ -180,7 +180,7 @@ export class ClusterIdentity extends Archived {
     return haveSameList && (!this.#isFinal || (!isFromLeader && senderCluster >= TENTATIVE));
   }
 
-  /** Replies to a process of another cluster, or one that has not been added to this one. */
+  /** Replies to a process that belongs to another cluster or has not yet been added to this cluster. */
   reject(from: number, directory: number, senderCluster: number | undefined): void {
     // During bootstrap the membership is not final. Earlier releases would not understand the reply.
     if (!this.#isFinal || senderCluster === undefined) return;

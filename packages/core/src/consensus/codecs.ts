@@ -56,7 +56,7 @@ export function bounded<T extends string | Uint8Array>(codec: Codec<T>, maxLengt
     decode: (reader) => {
       const value = codec.decode(reader);
       if (value.length > maxLength)
-        throw malformedError(`something has a length of ${value.length}, where ${maxLength} is the most`);
+        throw malformedError(`a field has a length of ${value.length}, but at most ${maxLength} is allowed`);
       return value;
     },
   };
@@ -69,7 +69,7 @@ export function oneOf<const T extends string | null>(names: readonly (T | undefi
     decode: (reader) => {
       const index = reader.u8();
       const name = names[index];
-      if (name === undefined) throw malformedError(`${index} is not the place of a name`);
+      if (name === undefined) throw malformedError(`${index} is not a valid enum index`);
       return name;
     },
   };
@@ -137,7 +137,7 @@ export function list<T>(item: Codec<T>, maxLength: number = Number.POSITIVE_INFI
     },
     decode: (reader) => {
       const length = reader.varint();
-      if (length > maxLength) throw malformedError(`a list has ${length} items, where ${maxLength} are the most`);
+      if (length > maxLength) throw malformedError(`a list has ${length} items, but at most ${maxLength} are allowed`);
       const items: T[] = [];
       for (let i = 0; i < length; i++) items.push(item.decode(reader));
       return items;
@@ -251,17 +251,17 @@ export function messages<Message extends { readonly type: string }>(
   });
   const encode = (writer: ByteWriter, message: Message): void => {
     const index = indexes.get(message.type);
-    assert(index !== undefined, 'every type of message has a number');
+    assert(index !== undefined, 'every message type has a tag');
     writer.u8(firstTag + index);
     const table = tables[index];
     if (table) encodeFields(writer, message, table.names, table.codecs);
   };
   const decode = (tag: number, reader: ByteReader, expectedType: string | null): Message => {
     const table = tables[tag - firstTag] ?? null;
-    if (table === null) throw malformedError('this version does not know its type');
+    if (table === null) throw malformedError('this version does not know the message type');
     const { type } = table;
     if (expectedType !== null && type !== expectedType)
-      throw malformedError(`a ${type} stands where a ${expectedType} belongs`);
+      throw malformedError(`a ${type} was found where a ${expectedType} was expected`);
     return decodeFields({ type } as Partial<Message>, reader, table.names, table.codecs) as Message;
   };
   return {
@@ -276,7 +276,7 @@ export function messages<Message extends { readonly type: string }>(
 function malformedError(problem: string): PolderError {
   return new PolderError(
     'MalformedBytes',
-    `Bytes are refused: ${problem}. Another version of Polder may have written them.`,
+    `Cannot decode the bytes: ${problem}. Another version of Polder may have written them.`,
   );
 }
 

@@ -23,7 +23,7 @@ const withoutJoint = (configuration: Configuration): Configuration =>
   configuration.joint ? leaveJoint(configuration) : configuration;
 const voters = (configuration: Configuration): readonly number[] => votingSets(configuration)[0] ?? [];
 
-describe('a change of membership', () => {
+describe('a membership change', () => {
   it('adds a learner in one step, because it does not vote', () => {
     const next = applyChanges(initialConfiguration([1, 2, 3]), [add(4)]);
     expect(next.joint).toBe(false);
@@ -57,7 +57,7 @@ describe('a change of membership', () => {
     expect(() => applyChanges(afterRemoval, [add(7)])).toThrow('at least 8');
   });
 
-  it('changes only the member’s context if it updates an address', () => {
+  it('changes only the member’s context when updating an address', () => {
     const first = initialConfiguration([1, 2, 3], (id) => Uint8Array.of(id));
     const next = applyChanges(first, [readdress(2, CONTEXT)]);
     expect(next.joint).toBe(false);
@@ -74,7 +74,7 @@ describe('a change of membership', () => {
     ['removing every voter', [remove(1), demote(2), remove(3)], 'no voter would be left'],
     ['a new member without a directory', [{ ...add(4), directory: 0 } as MembershipChange], 'data directory'],
     ['an oversized member context', [{ ...add(4), context: new Uint8Array(5000) } as MembershipChange], '4096'],
-    ['too long an address', [readdress(1, new Uint8Array(5000))], '4096'],
+    ['an oversized address', [readdress(1, new Uint8Array(5000))], '4096'],
     ['a new member with a used ID', [add(2)], 'at least 4'],
     ['a new member with the maximum ID', [{ ...add(5), id: Number.MAX_SAFE_INTEGER }], 'at least 4'],
   ])('rejects %s, with the reason', (_, changes, reason) => {
@@ -83,7 +83,7 @@ describe('a change of membership', () => {
     expect(configuration).toEqual(initialConfiguration([1, 2, 3]));
   });
 
-  it('always leaves a voter, survives encoding, and needs a majority of the old voters (random changes)', () => {
+  it('random changes keep at least one voter, round-trip, and need a majority of the old voters', () => {
     const change = fc.record({ kind: fc.constantFrom(add, promote, demote, remove), pick: fc.nat(20) });
     fc.assert(
       fc.property(fc.array(fc.array(change, { minLength: 1, maxLength: 4 }), { maxLength: 12 }), (steps) => {

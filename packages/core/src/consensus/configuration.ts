@@ -1,7 +1,7 @@
 /**
  * Cluster membership: the members, and which of them vote (Raft §6; dissertation §4). A configuration is a log entry
  * that a leader creates. A change of voters goes through a joint configuration, which needs separate majorities of the
- * old and the new voters. The leader leaves it automatically.
+ * old and the new voters. The leader exits the joint configuration automatically.
  */
 
 import { assert, unreachable } from '../base/assert.ts';
@@ -62,9 +62,9 @@ export function wasRemoved(configuration: Configuration, id: number): boolean {
  * invalid change.
  */
 export function applyChanges(configuration: Configuration, changes: readonly MembershipChange[]): Configuration {
-  assert(!configuration.joint, 'a joint configuration is left before the next change');
+  assert(!configuration.joint, 'no change starts during a joint configuration');
   if (changes.length === 0 || changes.length > CHANGES_MAX)
-    throw invalidChangeError(`1 to ${CHANGES_MAX} changes are made at once`);
+    throw invalidChangeError(`1 to ${CHANGES_MAX} changes are allowed per request`);
   const touched = new Set(changes.map(({ id }) => id));
   if (touched.size !== changes.length) throw invalidChangeError('one member is changed twice');
   let next = configuration;
@@ -79,9 +79,9 @@ export function applyChanges(configuration: Configuration, changes: readonly Mem
   return { ...next, members, joint };
 }
 
-/** Returns the configuration that follows a joint one, once that is committed (§6). */
+/** Returns the configuration that takes over once the joint configuration is committed (§6). */
 export function leaveJoint(configuration: Configuration): Configuration {
-  assert(configuration.joint, 'only a joint configuration is left');
+  assert(configuration.joint, 'leaveJoint requires a joint configuration');
   const members = configuration.members.filter(({ leaves }) => !leaves).map((member) => ({ ...member, voted: false }));
   return { ...configuration, members, joint: false };
 }
@@ -93,7 +93,7 @@ function applyChange(configuration: Configuration, change: MembershipChange): Co
   if (member === undefined) throw invalidChangeError(`member ${id} is not in this cluster`);
   switch (change.type) {
     case 'claim':
-      if (!isUnclaimed(member)) throw invalidChangeError(`the place of member ${id} is taken`);
+      if (!isUnclaimed(member)) throw invalidChangeError(`the reserved member ID ${id} is already claimed`);
       checkContext(change.context);
       return withMember(configuration, { ...member, directory: checkDirectory(change), context: change.context });
     case 'promote':
@@ -119,10 +119,10 @@ function addLearner(
 ): Configuration {
   // The next member's ID must be a safe integer too.
   if (!Number.isSafeInteger(id + 1) || id < configuration.nextMember) {
-    throw invalidChangeError(`a new member's number is at least ${configuration.nextMember}: none is used twice`);
+    throw invalidChangeError(`a new member's ID must be at least ${configuration.nextMember}: IDs are never reused`);
   }
   if (!Number.isSafeInteger(directory) || directory < 1)
-    throw invalidChangeError('a new member names its data directory');
+    throw invalidChangeError('a new member must specify its data directory');
   checkContext(context);
   if (configuration.members.length >= CONFIGURED_MEMBERS_MAX) {
     throw invalidChangeError(`a cluster has at most ${CONFIGURED_MEMBERS_MAX} members`);
@@ -133,7 +133,7 @@ function addLearner(
 
 function checkDirectory({ directory }: { readonly directory: number }): number {
   const isValid = Number.isSafeInteger(directory) && directory > 0 && !isUnclaimed({ directory });
-  if (!isValid) throw invalidChangeError('a member names its data directory');
+  if (!isValid) throw invalidChangeError('a member must specify its data directory');
   return directory;
 }
 
@@ -178,7 +178,7 @@ export function decodeConfiguration(bytes: Uint8Array): Configuration {
   reader.end();
   const ascending = members.every(({ id }, i) => id > (members[i - 1]?.id ?? 0) && id < nextMember);
   if (!ascending || members.length > CONFIGURED_MEMBERS_MAX) {
-    throw new PolderError('MalformedBytes', 'a configuration contradicts itself: it is not of this version’s format');
+    throw new PolderError('MalformedBytes', 'the configuration is inconsistent, or not in this version’s format');
   }
   return configuration;
 }

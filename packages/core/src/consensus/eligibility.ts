@@ -50,7 +50,7 @@ export class Eligibility extends Archived {
     this.#leaderSeenUs = this.#context.nowUs;
   }
 
-  /** An impaired member campaigns as a last resort, because it may be the only one whose log can win. */
+  /** An impaired member campaigns as a last resort, because no other member's log may be up to date enough to win. */
   get mayCampaign(): boolean {
     if (!this.knowsMembers) return false;
     if (this.#fitness !== 'impaired') return this.#fitness === 'sound';

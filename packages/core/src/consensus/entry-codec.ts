@@ -46,6 +46,6 @@ export const acceptedCodec = record<Accepted>({ ballot: varint, entry: entryCode
 /** Throws `MalformedBytes` unless the entries have consecutive indexes starting at `first`. */
 export function checkConsecutive(entries: readonly Entry[], first: number): void {
   entries.forEach(({ index }, i) => {
-    if (index !== first + i) throw new PolderError('MalformedBytes', 'entries do not follow on');
+    if (index !== first + i) throw new PolderError('MalformedBytes', 'entry indexes are not consecutive');
   });
 }

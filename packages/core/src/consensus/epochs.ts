@@ -3,7 +3,7 @@
  * time to transfer data for each change, so they cannot switch with the configuration. The state machine stores their
  * membership, and the log orders its changes:
  *
- *   the configuration changes ──► enough voters are ready ──► one proposes an `EpochChange` ──► next epoch
+ *   the configuration changes ──► enough voters are ready ──► a voter proposes an `EpochChange` ──► next epoch
  */
 import { ByteReader, encoded } from '../base/bytes.ts';
 import { list, record, varint } from './codecs.ts';
@@ -13,7 +13,7 @@ import type { Codec } from './replica.ts';
 export interface Membership {
   /** Counts the membership changes, starting at 0. */
   readonly epoch: number;
-  /** The members that the store was created with, which identify it permanently. */
+  /** The initial members. This list never changes, and identifies the store. */
   readonly first: readonly number[];
   /** All members, in ascending order. */
   readonly members: readonly number[];
@@ -27,6 +27,7 @@ export interface Membership {
 export interface EpochChange {
   /** The proposer's current epoch. If the epoch has advanced in the meantime, the command has no effect. */
   readonly epoch: number;
+  /** The initial members according to the proposer. */
   readonly first: readonly number[];
   /** The voters that have caught up, and so count in the current epoch's quorums. */
   readonly voting: readonly number[];

@@ -17,7 +17,10 @@ export interface LeaderLog {
   slice(fromIndex: number, countMax: number, bytesMax: number): readonly Entry[];
 }
 
-/** Whether a learner that has confirmed all entries up to `matchIndex` needs no snapshot, and at most one message to reach `commitIndex`. */
+/**
+ * Whether a learner that has acknowledged all entries up to `matchIndex` can reach `commitIndex` with at most one
+ * message and without a snapshot.
+ */
 export function isWithinOneMessage(matchIndex: number, commitIndex: number, log: LeaderLog): boolean {
   if (matchIndex === 0 || matchIndex + 1 < log.firstIndex) return false;
   return matchIndex + log.slice(matchIndex + 1, MAX_LAG_ENTRIES, MAX_LAG_BYTES).length >= commitIndex;

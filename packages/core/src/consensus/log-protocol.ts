@@ -20,12 +20,12 @@ export interface ReplicaOptions<Rules> {
   readonly directory: number;
   /**
    * If set, forces a new single-member cluster with this cluster id from this member's data, to recover from a
-   * permanent loss of quorum. Ignored if the cluster has no other member. Only Raft supports it. Default: no.
+   * permanent loss of quorum. Ignored if the cluster has no other member. Only Raft supports it. Default: unset.
    */
   readonly goesOnAs?: number;
   /**
    * Whether this member is connected to the given one. A bootstrapping member waits for all connected peers to reply.
-   * Default: no.
+   * Default: always false.
    */
   readonly reaches?: (member: number) => boolean;
   readonly random: Random;

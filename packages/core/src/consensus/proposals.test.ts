@@ -6,6 +6,7 @@ import { ReplicaContext } from './replica-context.ts';
 import type { SharedMessage } from './shared-message.ts';
 import { DEFAULT_TIMING } from './timing.ts';
 
+/** Proposes the commands. Returns a function that commits one entry and lists the resulting effects. */
 function setUpProposals(...commands: string[]) {
   const effects: Effect<SharedMessage>[] = [];
   const context = new ReplicaContext<SharedMessage>(1, DEFAULT_TIMING, { put: (effect) => effects.push(effect) });
@@ -25,12 +26,12 @@ it('committing a pending proposal neither rejects it nor stops the member', () =
 });
 
 it('entries from earlier boots resolve no proposal', () => {
-  expect(setUpProposals('a')(1, 'of before', 1)).toEqual([]);
+  expect(setUpProposals('a')(1, 'from an earlier boot', 1)).toEqual([]);
 });
 
 it('a member stops with ReusedBoot if an entry with its boot number is not one that it proposed', () => {
-  expect(setUpProposals('a')(1, 'of before')).toEqual(['ReusedBoot']);
-  expect(setUpProposals('a')(9, 'of before')).toEqual(['ReusedBoot']);
+  expect(setUpProposals('a')(1, 'from an earlier boot')).toEqual(['ReusedBoot']);
+  expect(setUpProposals('a')(9, 'from an earlier boot')).toEqual(['ReusedBoot']);
 });
 
 it('expiry rejects an unsent proposal with NoLeader, and a sent one with Unknown', () => {

@@ -64,7 +64,7 @@ export class Proposals extends Archived {
 
   add(sequence: number, command: Uint8Array): void {
     const { nowUs, timing } = this.#context;
-    assert(sequence > this.#highestSequence, 'sequences count up');
+    assert(sequence > this.#highestSequence, 'sequence numbers increase');
     this.#highestSequence = sequence;
     const isFull = this.#pendingBytes > 0 && this.#pendingBytes + command.length > MAX_PENDING_BYTES;
     if (isFull || this.#pending.size >= MAX_PENDING) return this.#context.reject(sequence, 'Overloaded');
@@ -131,7 +131,10 @@ export class Proposals extends Archived {
     for (const pending of this.#pending.values()) pending.sendUs = 0;
   }
 
-  /** Does nothing for entries that other members, or earlier boots of this one, proposed. */
+  /**
+   * Resolves the matching pending proposal. Ignores entries proposed by other members or by earlier boots of this
+   * member.
+   */
   onCommitted({ origin, index, command }: Entry): void {
     if (origin?.member !== this.#context.member || origin.boot !== this.#context.boot) return;
     const { sequence } = origin;

@@ -28,8 +28,8 @@ const GRACE_TIMEOUTS = 3;
 
 /**
  * Binds each of the cluster's initial members to its data directory. A member may vote only once enough *other* members
- * have durably bound its directory. So of two directories with the same member ID, at most one ever votes: to register
- * both, some peers would have to bind both, which only a wiped peer does (zoo rule R26).
+ * have durably bound its directory. So at most one directory per member ID ever votes: to register
+ * two, some peers would have to bind both, which only a wiped peer does (zoo rule R26).
  *
  * A member also waits for the remaining peers to reply, because one of them may already belong to a cluster
  * (`cluster-identity.ts`).
@@ -109,7 +109,7 @@ export class Registration<Message extends { readonly type: string }> extends Arc
     const isPeer = this.#options.peers().includes(from);
     const bound = isPeer ? this.#bindings.get(from) : undefined;
     if (bound !== undefined && bound !== directory) {
-      // An initial member that lost its disk may rejoin under its old ID without registering.
+      // An initial member that lost its disk may try to rejoin under its old ID without registering.
       if (message.type !== 'refused') this.#context.send(from, { type: 'refused', directory });
       return null;
     }

@@ -70,7 +70,7 @@ describe('the leader', () => {
     );
   });
 
-  it('starts no other replacement until the newcomer votes (RI40)', () => {
+  it('starts no other replacement until the newcomer is a voter (RI40)', () => {
     const next = new Replacements();
     next.observe(0, leaderStatus(ADMITTED));
     expect(next.admit(2 * HOUR_US, leaderStatus(ADMITTED), applicant(4))).toBe('OtherReplacement');
@@ -118,7 +118,7 @@ describe('the leader', () => {
 describe('a replacement notice (RI42)', () => {
   const staleNotice = new Replacements().noticeFor(leaderStatus(FIVE_MEMBERS), 3);
   const currentNotice = new Replacements().noticeFor(leaderStatus(ADMITTED), 6);
-  if (staleNotice === null || currentNotice === null) throw new Error('a leader gives notices');
+  if (staleNotice === null || currentNotice === null) throw new Error('expected a notice from the leader');
   const receiver = { member: 6, directory: 1_003, cluster: CLUSTER, isFounding: false };
 
   it('assigns its member ID only to the directory that it names', () => {

@@ -77,6 +77,7 @@ export type ReplacementStatus = Pick<
 
 /** A process with a member's name and address that asks to replace that member. The host has authenticated it. */
 export interface Applicant {
+  /** The ID of the member to be replaced. */
   readonly former: number;
   readonly directory: number;
   readonly context: Uint8Array;
@@ -139,8 +140,8 @@ export class Replacements extends Archived {
   }
 
   /**
-   * Returns the notice for the process at a member's address, or null if this member cannot know it. Followers send
-   * notices too.
+   * Returns the notice for the process at a member's address, or null if the configuration is not final or the member
+   * is absent or unclaimed. Followers send notices too.
    */
   noticeFor(status: ReplacementStatus, id: number): ReplacementNotice | null {
     const { configuration, cluster = 0 } = status;
@@ -150,7 +151,10 @@ export class Replacements extends Archived {
     return { cluster, member: id, directory: member.directory, isOriginal };
   }
 
-  /** Returns the change that admits the applicant as a learner and removes its former identity, or why it must wait. */
+  /**
+   * Returns the changes that admit the applicant as a learner and remove its former identity, or the reason why the
+   * applicant must wait.
+   */
   admit(nowUs: number, status: ReplacementStatus, applicant: Applicant): MembershipChange[] | ReplacementRejection {
     const { configuration } = status;
     const former = memberOf(configuration, applicant.former);

@@ -46,7 +46,7 @@ export class ReplicaContext<Message> extends Archived {
   }
 
   checkPersisted(mark: Mark): void {
-    assert(mark <= this.#lastMark, 'only what was asked for is persisted');
+    assert(mark <= this.#lastMark, 'only requested writes are persisted');
   }
 
   send(to: number, message: Message, after: Mark = 0): void {

@@ -44,8 +44,8 @@ export interface Accepted {
 export interface ConfiguredMember {
   readonly id: number;
   /**
-   * The id of the data directory bound to this member ID (zoo rule R26). 0 for the initial members, which register
-   * theirs.
+   * The id of the data directory bound to this member ID (zoo rule R26). 0 for the initial members, whose directories
+   * are bound by registration instead.
    */
   readonly directory: number;
   /** Opaque data that the host keeps about this member, such as its addresses. At most 4 KiB. */
@@ -171,7 +171,7 @@ export type ReplicaEvent<Message> =
   | { readonly type: 'applied'; readonly index: number }
   /** A snapshot at `index` is durable and recorded in the log. The replica may drop the entries up to `through`. */
   | { readonly type: 'compacted'; readonly index: number; readonly term: number; readonly through: number }
-  /** The chunk that `readSnapshot` requested. The whole snapshot has `sizeBytes`. */
+  /** The chunk that `readSnapshot` requested. `sizeBytes` is the size of the whole snapshot. */
   | {
       readonly type: 'snapshotRead';
       readonly to: number;
@@ -198,7 +198,9 @@ export type ReplicaEvent<Message> =
       readonly term: number;
       /** The newest configuration in the snapshot, or empty if there is none. */
       readonly configuration: Uint8Array;
-      /** Whether the snapshot contains this proposal of this member's current incarnation. */
+      /**
+       * Whether the snapshot contains the proposal with this sequence number from this member's current incarnation.
+       */
       readonly settled: (sequence: number) => boolean;
     };
 
@@ -246,7 +248,7 @@ export type Effect<Message> =
    * driver responds with `stateRestored`.
    */
   | { readonly type: 'installSnapshot'; readonly index: number; readonly term: number }
-  /** Reports something that operators must know about `member`. This member continues. */
+  /** Reports something that operators must know about `member`. This member keeps running. */
   | { readonly type: 'warning'; readonly code: string; readonly member: number; readonly message: string }
   /**
    * This member was started to bootstrap a cluster that already exists, so it waits to be added. `told` is the peer
@@ -263,7 +265,7 @@ export type Rejection =
   | 'Overloaded'
   /** Only the leader can change the membership. Nothing was changed. */
   | 'NotLeader'
-  /** An earlier membership change is not complete, or a new leader does not know yet whether it is. */
+  /** An earlier membership change is not complete, or a new leader cannot tell yet whether one is pending. */
   | 'ChangeUnderWay'
   /** The change is invalid for the configuration. `applyChanges` in configuration.ts gives the reason. */
   | 'InvalidChange'

@@ -8,13 +8,14 @@ import type { Timekeeper } from './timekeeper.ts';
 const NO_RULES: Rules = { first: 0, agreed: 0, supported: 0 };
 const NEVER = Number.POSITIVE_INFINITY;
 /**
- * Delay before the leader proposes a version upgrade again. If it has not taken effect by then, it was probably lost.
+ * Delay before the leader proposes a version upgrade again. A proposal that has not taken effect by then was probably
+ * lost.
  */
 const RETRY_US = 3_000_000;
 
 /** What the host knows about the other members. */
 export interface RulesPeers {
-  /** Returns the newest version that a member can execute, or null if it is not connected or has not reported it. */
+  /** Returns the newest version that a member can execute, or null if it is not connected or has not reported a version. */
   supportOf(member: number): number | null;
   /** Called when the cluster has raised the version. */
   onAgreed?(version: number): void;

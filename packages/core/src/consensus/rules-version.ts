@@ -1,7 +1,7 @@
 /**
  * During a rolling upgrade the members run different releases, but all must execute each entry in the same way. So the
  * state machine's execution rules have their own version, on which the cluster agrees through its log: once every
- * member supports a newer version, the leader proposes an entry that raises it at the same index for all.
+ * member supports a newer version, the leader proposes an upgrade entry, and all members switch at that entry's index.
  *
  * At the first version, entries, snapshots and stores are the same as in releases that predate versioning. Those
  * releases cannot read the data of a later version, and stop.
@@ -71,7 +71,7 @@ export class RulesVersion {
 /** The read-only view of a `RulesVersion`. */
 export type Rules = Pick<RulesVersion, 'first' | 'agreed' | 'supported'>;
 
-/** Whether the command raises the rules version. This holds for any state machine. */
+/** Whether the command raises the rules version. The encoding is the same for every state machine. */
 export function isRaise(command: Uint8Array): boolean {
   return command[0] === RAISE_COMMAND_TAG;
 }
@@ -85,7 +85,7 @@ export function encodeRaise(version: number): Uint8Array {
 
 /** Writes the header of a saved state. At rules version 0 the header is only the format byte, as in older releases. */
 export function writeFormat(writer: ByteWriter, format: number, rules: number): void {
-  assert(format < HAS_RULES_VERSION, 'a format leaves room for the mark');
+  assert(format < HAS_RULES_VERSION, 'the format byte leaves room for the version flag');
   writer.u8(rules === 0 ? format : format + HAS_RULES_VERSION);
   if (rules > 0) writer.varint(rules);
 }

@@ -44,7 +44,7 @@ export class SessionTable {
     if (sequence === session.floor + 1) session.floor++;
     else session.window.add(sequence);
     while (session.window.delete(session.floor + 1)) session.floor++;
-    assert(this.contains(member, boot, sequence), 'an admitted proposal is contained');
+    assert(this.contains(member, boot, sequence), 'an admitted proposal is in the table');
     return true;
   }
 
@@ -98,5 +98,5 @@ function sortAscending(numbers: Iterable<number>): number[] {
 }
 
 function outOfOrderError(): PolderError {
-  return new PolderError('MalformedBytes', "the session table is out of order: it is not of this version's format");
+  return new PolderError('MalformedBytes', "the session table is out of order: it is not in this version's format");
 }

@@ -34,7 +34,7 @@ export interface SnapshotReceiverOptions<Message> {
  *   chunk ──► stored beside the state ──► … ──► all stored ──► installed in place of the state
  *
  * Each step reports the progress to the leader. Until the installation is over the replica must not append, commit or campaign.
- * That does not hold for a snapshot at or below the commit index, which replaces a lost state and leaves the log alone.
+ * The exception is a snapshot at or below the commit index, which replaces a lost state and leaves the log alone.
  */
 export class SnapshotReceiver<Message> extends Archived {
   readonly #options: SnapshotReceiverOptions<Message>;

@@ -22,7 +22,7 @@ const LAGGING_PEER = record<LaggingPeer>({
   lastResponseUs: varintOr(Number.NEGATIVE_INFINITY),
 });
 
-/** The snapshots that a leader is sending, one to each peer that needs compacted entries or repairs its store. */
+/** The snapshots that a leader is sending, one to each peer that needs compacted entries or is repairing its store. */
 export class SnapshotSender<Message> extends Archived {
   readonly #context: ReplicaContext<Message>;
   readonly #options: SnapshotTransferOptions;
@@ -51,7 +51,9 @@ export class SnapshotSender<Message> extends Archived {
     return this.#transfers.has(peer) && !this.#requestedMinIndex.has(peer);
   }
 
-  /** Starts a transfer to a peer that needs compacted entries, or reuses the one that the peer has requested. */
+  /**
+   * Starts a transfer to a peer that needs compacted entries, or reuses a transfer that the peer has already requested.
+   */
   start(peer: number): void {
     this.#lagging.set(peer, { sizeBytes: Number.POSITIVE_INFINITY, lastResponseUs: Number.NEGATIVE_INFINITY });
     if (!this.#requestedMinIndex.delete(peer)) this.#begin(peer);

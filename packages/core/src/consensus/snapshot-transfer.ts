@@ -3,7 +3,7 @@
  *
  *   ask for the newest snapshot ──► read and send chunks, at most a window beyond `acknowledged` ──► installed
  *                                         ▲                           │
- *                                         └── again from the peer's offset, after a gap or when the transfer stalls
+ *                                         └── resend from the peer's offset, after a gap or when the transfer stalls
  */
 
 import { type Archive, Archived, varint, varintOr } from './codecs.ts';
@@ -14,7 +14,7 @@ export interface SnapshotTransferOptions {
   readonly chunkBytes: number;
   /** Maximum number of chunks that are being read, in flight, or not acknowledged. */
   readonly windowChunks: number;
-  /** Maximum size of the entries after a snapshot that stay in memory until its receiver has caught up. See `SnapshotSender.needs`. */
+  /** Maximum size of the entries after a snapshot that stay in memory until its receiver has caught up. See `SnapshotSender.computeRetention`. */
   readonly heldBytes: number;
 }
 

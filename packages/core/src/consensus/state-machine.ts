@@ -108,7 +108,7 @@ export interface DiskBackedStateMachine<Result, Query, Answer> extends BaseState
   readonly stagedBytes: number;
   /** Begins to write the staged data to disk, which frees memory for more. */
   flushStage(token: number): void;
-  /** Begins to make the complete staged store durable. `term` is the term of its last entry. */
+  /** Begins to make the completely staged store durable. `term` is the term of its last entry. */
   finishStage(token: number, term: number): void;
   discardStage(): void;
   /** Whether `open` found no store, and created an empty one. Absent if the machine cannot tell. */
@@ -122,6 +122,7 @@ export interface DiskBackedStateMachine<Result, Query, Answer> extends BaseState
    * empty, and rejects reads with `damage` until `adopt`. Absent if the machine cannot be repaired.
    */
   setAside?(token: number): void;
+  /** Reports the outcome of the disk operation in progress. */
   settle(outcome: 'done' | 'error'): void;
   /**
    * Replaces this machine's state and store with the staged ones. Call it only after the log has recorded the staged
@@ -136,7 +137,10 @@ export interface DiskBackedStateMachine<Result, Query, Answer> extends BaseState
   readonly overlayBytes: number;
   /** False if too many changes are only in memory. No entry may then be applied before a checkpoint has written them. */
   readonly mayApply: boolean;
-  /** Whether `prepare` has begun an entry. A checkpoint would undo that work, so it waits if it can. Default: false. */
+  /**
+   * Whether `prepare` has begun an entry. Checkpoints are postponed if possible, because they would undo that work.
+   * Default: false.
+   */
   readonly isPreparing?: boolean;
 }
 
@@ -145,7 +149,7 @@ export interface DurableStateMachine<Result, Query, Answer>
   extends DiskBackedStateMachine<Result, Query, Answer>,
     StateMachine<Result, Query, Answer> {
   readonly mayApply: boolean;
-  /** Writes the state of this process, without the stores. The simulator uses it to continue a member on copies of the same stores. */
+  /** Writes the state of this process, without the stores. The simulator uses it to resume a member on copies of the same stores. */
   saveProcess(writer: ByteWriter): void;
   loadProcess(reader: ByteReader): void;
 }

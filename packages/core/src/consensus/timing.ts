@@ -7,8 +7,8 @@ export interface Timing {
   readonly electionSpreadUs?: number;
   readonly heartbeatUs: number;
   /**
-   * Time after which a request is rejected: a sent proposal with `Unknown`, an unsent proposal or a read with
-   * `NoLeader`.
+   * Time after which a request is rejected. The reason is `Unknown` for a proposal that was sent, and `NoLeader` for a
+   * read or an unsent proposal.
    */
   readonly proposalTimeoutUs: number;
 }

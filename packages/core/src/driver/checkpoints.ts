@@ -209,12 +209,12 @@ export class Checkpoints extends Archived {
     };
   }
 
-  /** Writes the received part to disk. `flushed` follows, unless this returns `stagingFailed`. */
+  /** Writes the received part to disk. Unless this call returns `stagingFailed`, `onDisk` later reports `flushed`. */
   flush(): CheckpointProgress | null {
     return this.#writeStage('flushing', () => this.#machine.flushStage(this.#pendingToken));
   }
 
-  /** Makes the complete snapshot durable. `staged` follows, unless this returns `stagingFailed`. */
+  /** Makes the complete snapshot durable. Unless this call returns `stagingFailed`, `onDisk` later reports `staged`. */
   finish({ term }: SnapshotName): CheckpointProgress | null {
     return this.#writeStage('finishing', () => this.#machine.finishStage(this.#pendingToken, term));
   }
@@ -240,7 +240,7 @@ export class Checkpoints extends Archived {
 
   /** Replaces the state with the staged one, which the log now records. */
   adopt(): void {
-    assert(this.staged !== null, 'what is adopted is durable');
+    assert(this.staged !== null, 'only a durable snapshot is adopted');
     this.#machine.adopt();
     this.#clearPeerSnapshot();
     this.#dueUs = Number.POSITIVE_INFINITY;
@@ -285,7 +285,7 @@ export class Checkpoints extends Archived {
   }
 
   #begin(job: Exclude<(typeof JOBS)[number], 'idle'>): void {
-    assert(!this.isBusy, 'one thing at a time');
+    assert(!this.isBusy, 'only one store operation is in progress at a time');
     this.#job = job;
     this.#pendingToken = this.#nextToken();
   }

@@ -3,7 +3,7 @@
  *
  *   events ──► replica.step … flush ──► outbox ──► one group of log records ──► one sync ──► persisted(mark)
  *                                         │                                                      │
- *                                         └─ messages without a mark leave       the others leave, entries are applied
+ *                                         └─ messages without a mark are sent    held messages are sent, entries are applied
  *
  * This is group commit: while one group of records is being synced, the next one accumulates. A mark is the sequence
  * number of a log write, and a message with a mark is held until that write is durable.
@@ -450,8 +450,8 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
 
   archive(field: Archive): void {
     const { queryCodec, timekeeper } = this.#options;
-    assert(queryCodec !== undefined, 'a driver that is saved knows the bytes of its queries');
-    assert(this.#inbox.length === 0 && this.#effects.length === 0, 'a driver is saved between turns');
+    assert(queryCodec !== undefined, 'saving a driver requires a queryCodec');
+    assert(this.#inbox.length === 0 && this.#effects.length === 0, 'a driver is saved between iterations');
     this.#phase = field(oneOf(PHASES), this.#phase);
     this.#nextToken = field(varint, this.#nextToken);
     this.#nextId = field(varint, this.#nextId);

@@ -123,13 +123,13 @@ export class FrameReader {
   #maxBytes: number;
 
   constructor(maxBytes: number) {
-    assert(maxBytes > 0 && maxBytes <= MAX_FRAME_BYTES, 'the frame limit is within the protocol');
+    assert(maxBytes > 0 && maxBytes <= MAX_FRAME_BYTES, 'the frame limit is within the protocol maximum');
     this.#maxBytes = maxBytes;
   }
 
   /** Maximum frame size. It is small until the peer has identified itself. */
   set maxBytes(value: number) {
-    assert(value > 0 && value <= MAX_FRAME_BYTES, 'the frame limit is within the protocol');
+    assert(value > 0 && value <= MAX_FRAME_BYTES, 'the frame limit is within the protocol maximum');
     this.#maxBytes = value;
   }
 

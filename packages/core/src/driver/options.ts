@@ -17,11 +17,11 @@ export interface ClientPort<Result, Answer> {
   onCurrent?(id: number): void;
   onChanged(id: number, outcome: ChangeOutcome): void;
   onStarted(): void;
-  /** Reports something that operators must know about `member`. This member continues. */
+  /** Reports something that operators must know about `member`. This member keeps running. */
   onWarning?(code: string, member: number, message: string): void;
   /**
-   * This member waits to be added to a cluster. `told` is the peer that reported this, and `number` the lowest member
-   * ID that can be added. 0 means unknown.
+   * Called when this member starts waiting to be added to a cluster. `informedBy` is the peer that reported this, and
+   * `memberId` is the lowest member ID that can be added. 0 means unknown.
    */
   onWaits?(told: number, number: number): void;
   /** Reports an event for the log and for metrics. */
@@ -78,7 +78,7 @@ export interface DriverOptions<Message, Result, Query, Answer> extends Retention
   readonly durable?: DurableStateMachine<Result, Query, Answer> | DiskBackedStateMachine<Result, Query, Answer>;
   /** Proposes time-triggered commands, if the state machine has any. */
   readonly timekeeper?: Timekeeper<Result, Query, Answer>;
-  /** Whether a damaged state is replaced by a snapshot of the leader. Default: false, so the member stops. */
+  /** Whether a damaged state is replaced by a snapshot from the leader. Default: false, so the member stops. */
   readonly repairs?: boolean;
   readonly checkpoints?: CheckpointOptions;
   readonly clients: ClientPort<Result, Answer>;

@@ -52,9 +52,9 @@ const JOB = record<Job>({
 });
 
 /**
- * Writes this member's own snapshot in pieces, while the member continues:
+ * Writes this member's own snapshot in pieces, while the member keeps running:
  *
- *   make ──► empty ──► append … (sync) … append ──► sync ──► rename ──► syncDirectory ──► written
+ *   make (create the file) ──► empty (truncate it) ──► append … (sync) … append ──► sync ──► rename ──► syncDirectory ──► written
  *
  * A crash at any point leaves either the old snapshot or the new one. After `begin`, each result that the writer `owns` goes to `onDisk`,
  * which at the end returns the snapshot.
@@ -228,7 +228,7 @@ export class SnapshotReads extends Archived {
   onDisk(token: number, result: DiskResult): ReadChunk | null {
     const read = this.#reads.find((each) => each.token === token);
     if (read === undefined) return null;
-    assert(result.type === 'bytes', 'bytes answer read');
+    assert(result.type === 'bytes', 'a read returns bytes');
     this.#reads = this.#reads.filter((each) => each !== read);
     const { to, offset, snapshot } = read;
     checkPiece(snapshot, offset, result.bytes);

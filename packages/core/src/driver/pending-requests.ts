@@ -68,7 +68,7 @@ export class PendingRequests<Result, Query, Answer> {
   archive(field: Archive, queryCodec: Codec<Query>): void {
     this.#readyReads = field(list(READ), this.#readyReads);
     this.#changes = field(set(varint), this.#changes);
-    assert(![...this.#queries.values()].includes(null), 'a driver that is saved answers its reads itself');
+    assert(![...this.#queries.values()].includes(null), 'a driver cannot be saved while a read(null) is pending');
     this.#queries = field(map(varint, queryCodec as Codec<Query | null>), this.#queries);
   }
 }

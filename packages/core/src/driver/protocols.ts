@@ -85,6 +85,6 @@ export function protocolOf(name: ProtocolName = 'raft'): MemberProtocol {
 /** Injects a Byzantine fault into a member, or removes it with null. Throws `NeedsPbft`. */
 export function corrupt(driver: object, fault: ByzantineFault | null): void {
   if (driver instanceof PbftDriver) return driver.corrupt(fault);
-  const reason = 'Raft and Paxos trust every member, so a lie would simply destroy the data';
+  const reason = 'Raft and Paxos trust every member, so a Byzantine fault would simply destroy the data';
   throw new PolderError('NeedsPbft', `${reason}. Start a cluster with --consensus pbft for this.`);
 }

@@ -91,8 +91,8 @@ export class Applier<Result> extends Archived {
   }
 
   /**
-   * Applies a batch of entries, passes each with its result to `onApplied`, and returns their number. It also stops
-   * when `isOverBudget` returns true, because the cost of a command is not known in advance.
+   * Applies a batch of entries, passes each with its result to `onApplied`, and returns how many were applied. Stops
+   * early if `isOverBudget` returns true, because the cost of a command is not known in advance.
    */
   run(
     persistedMark: Mark,

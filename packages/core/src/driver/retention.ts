@@ -9,7 +9,10 @@ import { type Archive, Archived, list, record, varint } from '../consensus/codec
 export interface RetentionOptions {
   /** Number of entries after which the next snapshot is due. Default: 100,000, or 10,000 with a durable store. */
   readonly snapshotEntries?: number;
-  /** Bytes of commands after which the next snapshot is due, but at least the size of the last snapshot. Default: 64 MiB. */
+  /**
+   * Bytes of commands after which the next snapshot is due. If the last snapshot was larger, its size is used instead.
+   * Default: 64 MiB.
+   */
   readonly snapshotBytes?: number;
   /** Maximum number of entries from before a snapshot that stay in memory, for peers that are slightly behind. Default: 1,000. */
   readonly trailingEntries?: number;

@@ -63,7 +63,7 @@ export class SnapshotEncoder {
   #ended = false;
 
   constructor(name: SnapshotName, source: SnapshotSource) {
-    assert(source.index === name.index, 'a source is of its index');
+    assert(source.index === name.index, 'the source is at the snapshot’s index');
     this.name = name;
     this.#source = source;
     this.#framing = encodeHeader(name);
@@ -228,7 +228,7 @@ function encodeTrailer(crc: number): Uint8Array {
 
 function decodeHeader(bytes: Uint8Array): SnapshotName {
   const reader = new ByteReader(bytes);
-  if (reader.u32() !== MAGIC) throw malformedError('it does not begin as a snapshot of Polder’s does');
+  if (reader.u32() !== MAGIC) throw malformedError('it does not start with a Polder snapshot header');
   if (reader.u32() !== FORMAT)
     throw malformedError('it has the format of another version of Polder', 'Use that version.');
   const [indexLow, indexHigh, termLow, termHigh] = [reader.u32(), reader.u32(), reader.u32(), reader.u32()];

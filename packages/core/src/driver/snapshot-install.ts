@@ -32,7 +32,7 @@ import {
 } from './snapshot-file.ts';
 
 export const ARRIVING_FILE = 'snapshot.arriving';
-/** Maximum number of chunks that are being written, which limits memory. Leaders have fewer in flight. */
+/** Maximum number of chunk writes in progress, which bounds memory use. A leader's send window is smaller than this. */
 const MAX_PENDING_APPENDS = 16;
 
 /** The decisions for storing snapshots. Tests replace one at a time to inject bugs. */
@@ -213,7 +213,7 @@ export class SnapshotLoader extends Archived {
   readonly #sink: () => SnapshotSink;
   #job: Job | null = null;
 
-  /** `sink` returns the sink that the loader was filling when it was saved. */
+  /** `getSink` returns the sink that the loader was filling when it was saved. */
   constructor(submit: (operation: DiskOperation) => number, pieceBytes: number, sink: () => SnapshotSink) {
     super();
     this.#submit = submit;
@@ -270,7 +270,7 @@ export class SnapshotLoader extends Archived {
 
   /** Continues after a pause. */
   resume(): void {
-    assert(this.#job !== null && this.pauses, 'what goes on had paused');
+    assert(this.#job !== null && this.pauses, 'only a paused loader is resumed');
     this.#read(this.#job);
   }
 
@@ -287,7 +287,7 @@ export class SnapshotLoader extends Archived {
     job.decoder.end();
     const decodedName = job.decoder.name;
     const isExpected = decodedName?.index === name.index && decodedName.term === name.term && job.offset === sizeBytes;
-    if (!isExpected) throw new PolderError('MalformedBytes', 'the file holds another snapshot than its name says');
+    if (!isExpected) throw new PolderError('MalformedBytes', 'the snapshot in the file does not match the file’s name');
     this.#job = null;
     return { type: 'loaded', snapshot: { ...name, sizeBytes, checksums, pieceBytes: this.#pieceBytes } };
   }
@@ -381,7 +381,7 @@ export class SnapshotInstall extends Archived {
       this.#runStep('syncDirectory', this.#rules.syncsName() ? { type: 'syncDirectory' } : NO_OP);
       return 'working';
     }
-    assert(this.#step === 'syncDirectory' && this.#loaded?.index === name.index, 'a name is made durable');
+    assert(this.#step === 'syncDirectory' && this.#loaded?.index === name.index, 'the directory sync after the rename has completed');
     this.#step = 'named';
     return 'named';
   }

@@ -5,8 +5,8 @@
  *   peer's  chunks ──► arrival ──► whole ──► install: sync ──► loader, into a stage ──► renamed ──► recorded ──► adopt
  *   start   loader, into a stage ──► started
  *
- * Only a few pieces are in memory: one that is written, one that is loaded, the chunks that a leader has in flight,
- * and those that are read for peers.
+ * Only a few pieces are in memory: one being written, one being loaded, the chunks that a leader has in flight,
+ * and the chunks being read for peers.
  */
 import { assert, defined } from '../base/assert.ts';
 import { PolderError } from '../base/error.ts';
@@ -65,8 +65,8 @@ export type SnapshotProgress =
   /** A peer's snapshot is complete in the stage or the sink. */
   | { readonly type: 'arrived'; readonly snapshot: SnapshotName }
   /**
-   * A peer's snapshot cannot be used. `why` is empty if the same snapshot was rejected before; its sender retries
-   * immediately, which would flood the log with warnings.
+   * A peer's snapshot cannot be used. `warning` is empty if the same snapshot was rejected before, because the sender
+   * retries immediately and would otherwise flood the log with warnings.
    */
   | { readonly type: 'refused'; readonly snapshot: SnapshotName; readonly why: string };
 
@@ -174,7 +174,7 @@ export class Snapshots extends Archived {
    */
   adopt({ index }: SnapshotName, purpose: SnapshotOrigin): void {
     const snapshot = purpose === 'own' ? this.#unrecorded : this.#installer.loaded;
-    assert(snapshot?.index === index, 'what is adopted is durable');
+    assert(snapshot?.index === index, 'only a durable snapshot is adopted');
     if (purpose === 'own') this.#unrecorded = null;
     this.#replace(snapshot);
   }
@@ -225,7 +225,7 @@ export class Snapshots extends Archived {
 
   /** Installs the complete snapshot. A local snapshot in progress is older, so it is cancelled. */
   install(): void {
-    assert(this.#arrival.whole !== null, 'what is installed is whole');
+    assert(this.#arrival.whole !== null, 'only a complete snapshot is installed');
     this.#writer.cancel();
     if (!this.#hasDurableStore) this.#installer.begin();
   }
@@ -234,7 +234,7 @@ export class Snapshots extends Archived {
   fillSink(): void {
     const { sink } = this.#options;
     const name = this.#arrival.whole;
-    assert(sink !== null && name !== null, 'a sink is filled with what is whole');
+    assert(sink !== null && name !== null, 'only a complete snapshot is passed to the sink');
     if (this.#loader.isBusy) this.#loader.resume();
     else this.#loader.begin(name, ARRIVING_FILE, sink);
   }
@@ -243,7 +243,7 @@ export class Snapshots extends Archived {
     return this.#loader.pauses;
   }
 
-  /** Replaces the state with the snapshot's, which the log now records. */
+  /** Replaces the current state with the snapshot, which is now recorded in the log. */
   finish(): void {
     this.#installer.finish();
     this.drop();
@@ -305,7 +305,7 @@ export class Snapshots extends Archived {
   }
 
   #onInstalling(): SnapshotProgress {
-    const name = defined(this.#arrival.whole ?? undefined, 'what is installed is whole');
+    const name = defined(this.#arrival.whole ?? undefined, 'only a complete snapshot is installed');
     switch (this.#installer.onDisk(name)) {
       case 'working':
         return WORKING;

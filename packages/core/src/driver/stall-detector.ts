@@ -1,4 +1,4 @@
-/** Detects that a member makes no progress although its process runs. SPEC.md, "A stalled disk", explains the limits. */
+/** Detects that a member makes no progress although its process is running. SPEC.md, "A stalled disk", explains the limits. */
 import { type Archive, Archived, varint } from '../consensus/codecs.ts';
 import type { Fitness } from '../consensus/replica.ts';
 

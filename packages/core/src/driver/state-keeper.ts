@@ -59,7 +59,10 @@ export class StateKeeper extends Archived {
   /** The member's incarnation number. 0 until its replica has started. */
   boot = 0;
   appliedTerm = 0;
-  /** The index of the latest snapshot, which may still be in progress. The log begins after it once it is recorded. */
+  /**
+   * The index of the latest snapshot, which may still be in progress. Once the snapshot is recorded, the log begins
+   * after this index.
+   */
   snapshotIndex = 0;
 
   constructor(options: Options, port: DriverPort) {
@@ -118,7 +121,7 @@ export class StateKeeper extends Archived {
     const log = this.#driver.recovered();
     assert(log !== null, 'the log is open');
     const recovered = this.#checkpoints?.reconcile(log) ?? log;
-    assert(stateMachine.appliedIndex() === recovered.snapshotIndex, 'the state is the snapshot’s');
+    assert(stateMachine.appliedIndex() === recovered.snapshotIndex, 'the state is at the snapshot’s index');
     // A member creates its store before it appends its first entry, so a new store with existing entries means that the
     // store was lost.
     const hasEntries = log.entries.length > 0 || (log.accepted?.length ?? 0) > 0;
@@ -368,7 +371,7 @@ export class StateKeeper extends Archived {
     while (applier.hasMore && !this.isRepairing);
     const { stateMachine, member } = this.#options;
     const keepsLog = this.isRepairing && index <= this.#driver.status().commitIndex;
-    assert(stateMachine.appliedIndex() < index, 'a snapshot never takes the state back');
+    assert(stateMachine.appliedIndex() < index, 'a snapshot never rolls the state back');
     // Entries that could not be applied because the store was full are part of the snapshot.
     assert(keepsLog || applier.lastIndex <= index, 'nothing is committed while a snapshot is installed');
     applier.dropThrough(index);

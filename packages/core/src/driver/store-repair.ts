@@ -7,7 +7,7 @@ import type { Recovered } from '../consensus/replica.ts';
 import { REPLACE_MEMBER } from '../log/index.ts';
 
 /**
- * A repair fails after this many election timeouts without a snapshot chunk. It is long because the leader first writes
+ * A repair fails after this many election timeouts without a snapshot chunk. The limit is high because the leader first writes
  * the whole snapshot to a file.
  */
 const REPAIR_TIMEOUTS = 300;
@@ -84,13 +84,13 @@ export class StoreRepair extends Archived {
   checkDeadline(nowUs: number, hasLeader: boolean): void {
     if (hasLeader) this.#mayBeAlone = false;
     if (this.#mayBeAlone && nowUs - this.#lastProgressUs >= this.#aloneTimeoutUs) {
-      const description = `This member's data is damaged (${this.#reason}). Its list names no other member, and no leader has contacted it.`;
+      const description = `This member's data is damaged (${this.#reason}). Its member list names no other member, and no leader has contacted it.`;
       throw unrepairableError(new PolderError('CorruptStore', description));
     }
     if (nowUs - this.#lastProgressUs < this.#timeoutUs) return;
     const message =
       `This member's data is damaged (${this.#reason}), and no leader has sent a snapshot for ${this.#timeoutUs / 1e6} s. Its log is ` +
-      'sound: start it again once the other members have a leader that runs this release, and it repairs itself. If they are lost ' +
+      'intact: start it again once the other members have a leader that runs this release, and it repairs itself. If they are lost ' +
       'for good, create a new cluster from a backup with "polder snapshot restore".';
     throw new PolderError('CorruptStore', message);
   }

@@ -66,7 +66,7 @@ export function encodeKvRequest(request: KvRequest): Uint8Array {
 /** With `shared`, the request's keys and values are views of `bytes`. Throws `MalformedBytes`. */
 export function decodeKvRequest(bytes: Uint8Array, memory: 'copied' | 'shared' = 'shared'): KvRequest {
   const reader = new ByteReader(bytes, memory);
-  if (reader.u8() !== FORMAT) throw malformedError('is of another format');
+  if (reader.u8() !== FORMAT) throw malformedError('has an unsupported format');
   const request = decode(reader, 0);
   reader.end();
   return request;
@@ -306,7 +306,7 @@ function decodeCompare(reader: ByteReader): Compare {
 
 /** Clients can send revisions beyond ±2^53. No store revision is that large, so clamping them changes no comparison. */
 function encodeInteger(writer: ByteWriter, value: number): void {
-  assert(!Number.isNaN(value), 'an integer is a number');
+  assert(!Number.isNaN(value), 'an integer is not NaN');
   writer.bool(value < 0);
   writer.varint(Math.min(Math.abs(Math.trunc(value)), Number.MAX_SAFE_INTEGER));
 }
@@ -320,7 +320,7 @@ function decodeInteger(reader: ByteReader): number {
 /** Rejects a string, which would otherwise be written as zeros. */
 function encodeBytes(writer: ByteWriter, value: Uint8Array): void {
   if (!ArrayBuffer.isView(value))
-    throw invalidRequestError('keys, bounds and values of such a request are Uint8Arrays');
+    throw invalidRequestError('keys, bounds and values in a KV request must be Uint8Arrays');
   writer.bytes(value);
 }
 

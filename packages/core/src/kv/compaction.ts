@@ -26,7 +26,7 @@ export class Compaction {
     return this.#nextKey === null;
   }
 
-  /** Starts removing versions after a compaction. `previous` is the revision of the preceding compaction. */
+  /** Starts removing versions after a compaction. `previousRevision` is the revision of the preceding compaction. */
   begin(previous: number): void {
     // Past versions are grouped into generations by revision (past-key.ts). The preceding compaction empties all
     // generations before its own, so they are skipped.

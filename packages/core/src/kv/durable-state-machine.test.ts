@@ -15,7 +15,7 @@ import { KvStateMachine } from './state-machine.ts';
 const FIRST_STORE = 'store-0-0';
 const LEASE = 2n ** 62n;
 
-/** With `'raise'`, the entry raises the rules to the version that stores large values separately. */
+/** With `'raise'`, the entry upgrades to the rules version that stores large values separately. */
 function entry(index: number, request: KvRequest | 'raise'): Entry {
   const origin = { member: 1, boot: 1, sequence: index, acknowledgedThrough: 0 };
   return { term: 3, index, origin, command: request === 'raise' ? encodeRaise(3) : encodeKvRequest(request) };
@@ -206,7 +206,7 @@ describe('a durable state machine', () => {
     expect(machine.mayApply).toBe(true);
   });
 
-  it('rejects a store of another format (T4)', () => {
+  it('rejects a store with an unknown format (T4)', () => {
     const storage = new MemoryStorage();
     storage.stores.set(FIRST_STORE, [{ changes: new Map(), record: new Uint8Array([99]) }]);
     expect(() => open(storage)).toThrow(expect.objectContaining({ code: 'UnknownFormat' }));

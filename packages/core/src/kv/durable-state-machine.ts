@@ -23,7 +23,7 @@ import type { VersionedStore } from './versioned-store.ts';
 const MAX_OVERLAY_BYTES = 64 * 1024 * 1024;
 
 /**
- * A checkpoint in progress counts towards the overlay limit with at most this size. Otherwise one entry that deletes a
+ * Cap on how much a checkpoint in progress counts towards the overlay limit. Without it, one entry that deletes a
  * million keys would block all others until its checkpoint finished.
  */
 const MAX_CHECKPOINT_CHARGE_BYTES = MAX_OVERLAY_BYTES * 0.75;
@@ -41,7 +41,10 @@ const INDEXED_AT_OPEN_BYTES = 16 * 1024 * 1024;
 
 export interface DurableKvOptions {
   readonly storage: Storage;
-  /** With this much in memory, no entry is applied until a checkpoint has finished. Default: 64 MiB. Only a single entry can exceed it. */
+  /**
+   * Overlay size at which no more entries are applied until a checkpoint finishes. The overlay exceeds this limit by at
+   * most one entry. Default: 64 MiB.
+   */
   readonly maxOverlayBytes?: number;
   /** The newest rules version that this member can execute. Default: the newest that the program knows. */
   readonly supportedRules?: number;
@@ -102,7 +105,7 @@ function readJob(reader: ByteReader): Job {
   }
 }
 
-const CANNOT_QUARANTINE_MESSAGE = 'The store is damaged, and its storage cannot set it aside. Replace the member.';
+const CANNOT_QUARANTINE_MESSAGE = 'The store is damaged, and its storage cannot quarantine it. Replace the member.';
 
 function storeLostError(): PolderError {
   return new PolderError(
@@ -207,7 +210,7 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
   }
 
   checkpoint(token: number, term: number): void {
-    assert(this.#job.type === 'idle', 'one thing at a time');
+    assert(this.#job.type === 'idle', 'no other job is in progress');
     const index = this.appliedIndex();
     assert(index > this.durable.index || this.overlayBytes > 0, 'a checkpoint has something to write');
     this.#compactionSteps = 0;
@@ -234,13 +237,13 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
   }
 
   flushStage(token: number): void {
-    assert(this.#job.type === 'idle', 'one thing at a time');
+    assert(this.#job.type === 'idle', 'no other job is in progress');
     this.#currentStaging.open.commit(token, START.term);
     this.#job = { type: 'flushing' };
   }
 
   finishStage(token: number, term: number): void {
-    assert(this.#job.type === 'idle', 'one thing at a time');
+    assert(this.#job.type === 'idle', 'no other job is in progress');
     const { open, stage } = this.#currentStaging;
     stage.install();
     open.commit(token, term);
@@ -264,7 +267,7 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
     this.#job = IDLE;
     switch (job.type) {
       case 'idle':
-        throw new AssertionError('an outcome belongs to a job');
+        throw new AssertionError('settle was called with no job in progress');
       case 'opening':
         if (outcome === 'done') this.#currentStore = this.#openIndexed(job.name);
         if (outcome === 'done') this.#storage.keepOnly(job.name);
@@ -292,7 +295,7 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
   adopt(): void {
     const staged = this.#staged;
     assert(staged !== null && this.#job.type === 'idle', 'only a staged and durable snapshot is adopted');
-    assert(staged.durable.index > this.appliedIndex(), 'a snapshot never takes the state back');
+    assert(staged.durable.index > this.appliedIndex(), 'a snapshot never rolls the state back');
     this.#currentStore?.close();
     this.#currentStore = staged;
     this.#name = staged.name;
@@ -383,6 +386,7 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
     return this.#machine.auth;
   }
 
+  /** Returns why the caller may not make the request, or null if it is allowed. */
   refusal(...args: Parameters<KvStateMachine['refusal']>): ReturnType<KvStateMachine['refusal']> {
     return this.#machine.refusal(...args);
   }
@@ -437,7 +441,7 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
   }
 
   stageSnapshot(): SnapshotStage {
-    throw new AssertionError('a durable machine takes a state by stage and adopt, never in place');
+    throw new AssertionError('a durable machine replaces its state with stage() and adopt(), never in place');
   }
 
   save(writer: ByteWriter): void {
@@ -472,6 +476,6 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
   }
 
   load(): void {
-    throw new AssertionError('a durable machine takes a state by stage and adopt, never in place');
+    throw new AssertionError('a durable machine replaces its state with stage() and adopt(), never in place');
   }
 }

@@ -4,7 +4,7 @@
  *
  *   commit(token, transaction) ──► later the world reports the outcome under `token` ──► settle(): reads see the changes
  *
- * After a crash the engine has the last durable transaction, or one that was still being committed, but never a part of
+ * After a crash the engine has the last durable transaction, or one that was still being committed, but never only part of
  * it.
  */
 import type { ByteReader, ByteWriter } from '../base/bytes.ts';
@@ -23,7 +23,7 @@ export interface Tree {
   scanBackward(from: Uint8Array, to: Uint8Array | null, visit: Visit<Uint8Array>): void;
   /** May take time in proportion to the result. */
   count(from: Uint8Array, to: Uint8Array | null): number;
-  /** Returns the key after the first `keys` keys of [from, to), or null if the range has fewer. Cheap per key. */
+  /** Returns the key after the first `keyCount` keys of [from, to), or null if the range has fewer. Cheap per key. */
   skip(from: Uint8Array, to: Uint8Array | null, keys: number): Uint8Array | null;
   /** Returns another handle to the same tree, which must be closed separately. Later transactions do not change it. */
   snapshot(): Tree;
@@ -69,7 +69,7 @@ export interface Engine {
    * their own memory.
    */
   readonly memory?: ByteWriter;
-  /** A native CRC-32 for large values, as zlib's `crc32`. */
+  /** A native CRC-32 for large values, equivalent to zlib's `crc32`. */
   readonly crc32?: (bytes: Uint8Array, previous: number) => number;
   /**
    * A secret seed for in-memory key hashes, so that clients cannot choose keys that collide. If absent, a constant is
@@ -79,8 +79,8 @@ export interface Engine {
   /** Damage that the engine has found outside of reads, with the code `CorruptStore`. */
   readonly damage?: PolderError | null;
   /**
-   * Starts a transaction, one at a time. Its outcome arrives as a disk event with `token`; `done` means that it is
-   * durable.
+   * Starts a transaction. Only one may be in progress. Its outcome arrives as a disk event with `token`; `done` means
+   * that it is durable.
    */
   commit(token: number, transaction: NewTransaction): void;
   /** Must be called with the outcome. `done` makes the changes visible. An `error` changes nothing. */

@@ -87,6 +87,6 @@ export function createComparator({
 
 export function toKeyValue(version: Version, keysOnly: boolean): KeyValue {
   const { key, createRevision, modRevision, version: ordinal, value, lease } = version;
-  assert(value !== null, 'a tombstone is never shown');
+  assert(value !== null, 'a tombstone is never returned');
   return { key, createRevision, modRevision, version: ordinal, value: keysOnly ? EMPTY_BYTES : value, lease };
 }

@@ -43,7 +43,7 @@ export interface KvState {
 
 /**
  * A request that has read this much may not start another read. It can therefore scan the whole store once, but not a
- * thousand times. That would block every member or exhaust its memory, both now and on each log replay.
+ * thousand times. Unbounded scans would block every member or exhaust its memory, both now and on each log replay.
  */
 const MAX_SCANNED_BYTES = 256 * 1024 * 1024;
 /** Fixed cost of reading a range, even an empty one: recently deleted keys are skipped one by one. */
@@ -94,7 +94,7 @@ type Plan =
 class ScanBudget {
   readonly #store: VersionedStore;
   readonly #startBytes: number;
-  /** Size of the values that the request itself has put. Its later reads may read them. */
+  /** Size of the values that the request itself has put, which later reads in the same request may return. */
   #writtenBytes = 0;
   #plannedBytes = 0;
   #deletedKeys = 0;
@@ -219,11 +219,11 @@ function put({ store, leases }: KvState, request: PutRequest): PutResponse {
 
 function resolveValue(store: VersionedStore, { key, value, ignoreValue }: PutRequest): Uint8Array {
   if (ignoreValue !== true) return value ?? EMPTY_BYTES;
-  return defined(store.get(key)?.value ?? undefined, 'a missing key was refused before');
+  return defined(store.get(key)?.value ?? undefined, 'a missing key was already rejected');
 }
 
 function resolveLease(store: VersionedStore, { key, lease = NO_LEASE, ignoreLease }: PutRequest): LeaseId {
-  return ignoreLease === true ? defined(store.get(key)?.lease, 'a missing key was refused before') : lease;
+  return ignoreLease === true ? defined(store.get(key)?.lease, 'a missing key was already rejected') : lease;
 }
 
 function deleteRange(state: KvState, request: DeleteRangeRequest): DeleteRangeResponse {

@@ -1,6 +1,6 @@
 /**
  * Key-value separation. A large value is stored once, in a separate store, under the revision that wrote it. Its
- * version holds only a placeholder. A put that supersedes it moves the placeholder to `past`, and neither reads nor
+ * version holds only a placeholder. A put that supersedes that version moves the placeholder to `past`, and neither reads nor
  * rewrites the value. Compaction removes the value with its version.
  *
  * Versions from a peer's snapshot or an older release contain their values inline, whatever the size.
@@ -56,7 +56,7 @@ export class VersionsWithValues implements OrderedStore<Version> {
     this.#versions.put(key, version);
   }
 
-  /** Adds a superseded version. If its value is stored separately, it stays there. */
+  /** Adds a superseded version. A separately stored value stays in the large-value store. */
   add(key: Uint8Array, version: Version): void {
     const isStoredSeparately = isLarge(version) && this.#values.has(valueKey(version));
     this.#versions.add(key, isStoredSeparately ? withValue(version, LARGE_VALUE_PLACEHOLDER) : version);
@@ -79,8 +79,8 @@ export class VersionsWithValues implements OrderedStore<Version> {
   }
 
   /**
-   * Removing a version from `past` also removes its value. A version removed from `current` has moved to `past`, and
-   * keeps it.
+   * Removing a version from `past` also removes its value. A version removed from `current` keeps its value, because it
+   * has moved to `past`.
    */
   remove(key: Uint8Array): void {
     this.#versions.remove(key);

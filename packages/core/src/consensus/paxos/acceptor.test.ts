@@ -117,7 +117,7 @@ describe('an acceptor', () => {
     expect(leader.commitIndex).toBe(1);
   });
 
-  it('after a restart applies chosen entries only up to a gap left by a lost snapshot (PI9)', () => {
+  it('applies chosen entries after a restart only up to a gap left by a lost snapshot (PI9)', () => {
     const log = [1, 2, 4].map((index) => accepted(index, 2, `${index}`));
     const again = new PaxosBench({ recovered: { term: 2, accepted: log, chosenIndex: 4 } });
     expect(again.commitIndex).toBe(2);
@@ -141,7 +141,7 @@ describe('an acceptor', () => {
     expect(appliedCommands(mutant.accept(3, 3, [entry(2, 3, 'b')], 1))).toEqual([[1, 'mine']]);
   });
 
-  it('applies after a restart exactly what the log records as chosen (PI9)', () => {
+  it('on restart, applies exactly what the log records as chosen (PI9)', () => {
     const member = new PaxosBench();
     member.accept(2, 2, [entry(1, 2, 'a')], 1);
     const [chosen] = persistEffects(member.accept(2, 2, [entry(2, 2, 'b')], 1), 'chosen');

@@ -14,7 +14,7 @@ describe('ballots', () => {
     },
   );
 
-  it('the owner of a ballot from FIRST_FIXED_OWNER_BALLOT on does not depend on the membership (PI1)', () => {
+  it('from FIRST_FIXED_OWNER_BALLOT up, ballot ownership is independent of the membership (PI1)', () => {
     for (const ballot of [
       FIRST_FIXED_OWNER_BALLOT,
       FIRST_FIXED_OWNER_BALLOT + 7,

@@ -34,7 +34,7 @@ function nextInSeries(ballot: number, position: number, period: number): number 
 
 /** Returns the member that owns the ballot, or 0 if that depends on a membership that is not known yet. */
 export function ownerOf(ballot: number, members: readonly number[]): number {
-  assert(ballot > 0, 'ballot 0 is nobody’s');
+  assert(ballot > 0, 'ballot 0 has no owner');
   if (ballot >= FIRST_FIXED_OWNER_BALLOT) return (ballot - FIRST_FIXED_OWNER_BALLOT) % PERIOD;
   if (members.length === 0) return 0;
   return defined(members[(ballot - 1) % members.length], 'each ballot has an owner');

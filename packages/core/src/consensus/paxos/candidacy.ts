@@ -21,7 +21,9 @@ export class Candidacy extends Archived {
   #nextPageIndex = new Map<number, number>();
   /** For each index, the highest-ballot proposal reported so far, which the new leader must re-propose. */
   #reported: Map<number, Accepted>;
-  /** The cluster id of the member that reported the proposal at `fromIndex`; undefined if that is this member. */
+  /**
+   * The cluster id of the peer that reported the proposal at `fromIndex`; undefined for the candidate's own proposal.
+   */
   cluster: number | undefined;
 
   /** `ownAccepted` is what the candidate itself has accepted from `fromIndex` on. */

@@ -138,13 +138,13 @@ export class Election extends Archived {
 
   /** Follows the leader of this ballot. Returns false if this member has promised a higher one. */
   follow(from: number, ballot: number): boolean {
-    // Late messages from the leader that requested this campaign do not end it.
+    // A campaign that a leader requested is not ended by late messages from that leader.
     if (this.#candidacy !== null && this.#candidacy.handover > 0 && ballot < this.#candidacy.ballot) return false;
     if (!this.#rules.mayAccept(ballot, this.#promised, this.#slots.highestBallot)) {
       this.#context.send(from, { type: 'preempted', ballot: this.#promised, leader: this.#liveLeader });
       return false;
     }
-    assert(from !== this.#context.member, 'nobody else has this member’s ballots');
+    assert(from !== this.#context.member, 'a member never follows itself');
     const isNew = ballot > this.#promised;
     if (this.#role !== 'follower' || this.#leader !== from) this.#becomeFollower(from);
     // The same leader has a new ballot. It dropped proposals while it campaigned, so they must be resent.
@@ -156,7 +156,7 @@ export class Election extends Archived {
   }
 
   #promise(ballot: number): Mark {
-    assert(ballot > this.#promised, 'promises only rise');
+    assert(ballot > this.#promised, 'the promised ballot only increases');
     this.#promised = ballot;
     this.#highestSeenBallot = Math.max(this.#highestSeenBallot, ballot);
     return this.#context.persist({ type: 'vote', term: ballot, votedFor: ownerOf(ballot, this.#membership.ids) });
@@ -237,7 +237,7 @@ export class Election extends Archived {
     this.#campaign(0);
   }
 
-  /** The configurations reported in promises to this candidate. They may be chosen. */
+  /** The configurations reported in promises to this candidate. Any of them may have been chosen. */
   get reportedConfigurations(): readonly Configuration[] {
     return this.#candidacy?.configurations ?? [];
   }
@@ -248,7 +248,7 @@ export class Election extends Archived {
   }
 
   #sendPrepare(peer: number, fromIndex: number): void {
-    const { ballot, handover } = defined(this.#candidacy ?? undefined, 'a candidate asks');
+    const { ballot, handover } = defined(this.#candidacy ?? undefined, 'only a candidate sends prepares');
     this.#context.send(peer, { type: 'prepare', ballot, fromIndex, handover });
   }
 
@@ -272,7 +272,10 @@ export class Election extends Archived {
     return isOutside || this.#membership.adoptInitial(firstEntry);
   }
 
-  /** Sends prepares to newly discovered voters, and promises its own ballot once that completes every quorum. */
+  /**
+   * Sends prepares to newly discovered voters. The candidate makes its own promise once no other is needed for any
+   * quorum.
+   */
   #prepareOrPromise(candidacy: Candidacy): void {
     const { member } = this.#context;
     const voterSets = candidacy.votingSets(this.#membership.voters, this.#rules);
@@ -289,7 +292,7 @@ export class Election extends Archived {
   onPersisted(mark: Mark): void {
     const candidacy = this.#candidacy;
     if (candidacy === null || candidacy.ownMark === 0 || mark < candidacy.ownMark) return;
-    assert(this.#promised === candidacy.ballot, 'a candidate that promises another ballot is none any more');
+    assert(this.#promised === candidacy.ballot, 'a candidate that promises another ballot stops campaigning');
     this.#candidacy = null;
     this.#role = 'leader';
     this.#leader = this.#context.member;
@@ -316,8 +319,8 @@ export class Election extends Archived {
   }
 
   /**
-   * Handles a reply that the peer has compacted entries that this candidate needs. Other peers may still have them; if
-   * not, a more up-to-date member will lead.
+   * Handles a `behind` reply: the peer has compacted entries that this candidate needs. Other peers may still have
+   * them; if not, a more up-to-date member will lead.
    */
   onBehind({ ballot }: MessageOf<'behind'>): void {
     if (this.#candidacy?.ballot === ballot && this.#deadlineUs === NEVER) this.#resetDeadline();

@@ -286,7 +286,7 @@ export class Leadership extends Archived implements ReadLeader {
     const { voters } = this.#options.membership;
     const rounds = voters.map((voter) => (this.#isSelf(voter) ? this.round : (this.#progress.get(voter)?.round ?? 0)));
     rounds.sort((a, b) => b - a);
-    return defined(rounds[this.#majority('read') - 1], 'a majority is among the voters');
+    return defined(rounds[this.#majority('read') - 1], 'a majority is no larger than the voter set');
   }
 
   #isSelf(member: number): boolean {
@@ -338,7 +338,7 @@ export class Leadership extends Archived implements ReadLeader {
     return progress.throughIndex >= this.#options.membership.index;
   }
 
-  /** Called when a configuration is chosen. `before` is the one that it replaces. */
+  /** Called when a new configuration is chosen. */
   onConfiguration(before: Configuration): void {
     const { membership } = this.#options;
     this.#trackPeers();

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { ELECTION_US, effectsOfType, entry, HEARTBEAT_US, sendEffects } from '../bench.test-support.ts';
 import { PaxosBench } from './paxos-bench.test-support.ts';
 
-/** Returns the leader of a three-member cluster whose newest round member 2 has acknowledged. */
+/** Returns the leader of a three-member cluster, after member 2 has acknowledged the latest heartbeat round. */
 function leaderWithLease(): PaxosBench {
   const leader = new PaxosBench({ leaseReads: true }).leadAndCommit();
   leader.advanceClock(HEARTBEAT_US);
@@ -50,7 +50,7 @@ describe('a member that granted a lease', () => {
   const grantsPromise = (member: PaxosBench, ballot: number, handover = 0) =>
     sendEffects(member.prepare(3, ballot, 1, handover), 'promise').length > 0;
 
-  it('promises nothing to others for an election timeout, also after a restart (R25, PI17)', () => {
+  it('promises nothing to others for an election timeout, even after a restart (R25, PI17)', () => {
     const restarted = new PaxosBench({ leaseReads: true, recovered: { term: 2 } });
     restarted.nowUs = ELECTION_US - 1;
     expect(grantsPromise(restarted, 6)).toBe(false);

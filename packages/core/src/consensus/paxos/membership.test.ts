@@ -116,7 +116,7 @@ describe('a membership change', () => {
     expect(promote(51)).toEqual([]);
   });
 
-  it('makes a leader that lost its vote transfer leadership, and stop if it was removed (R16, PI20)', () => {
+  it('makes a leader that is no longer a voter transfer leadership, and stop if removed (R16, PI20)', () => {
     const leader = stableLeader();
     change(leader, [
       { type: 'promote', id: 4 },
@@ -162,7 +162,7 @@ describe('a candidate that has accepted a change', () => {
     expect(candidate.role).toBe('leader');
   });
 
-  it('also prepares the new voters if a promise reports the change (R14, PI19)', () => {
+  it('also sends prepares to the new voters if a promise reports the change (R14, PI19)', () => {
     const candidate = new PaxosBench({ recovered: { term: FIRST_FIXED_OWNER_BALLOT }, configuration });
     candidate.advanceClock(ELECTION_US);
     expect(candidate.sent('prepare', 4)).toEqual([]);

@@ -142,7 +142,7 @@ export class Membership extends Archived {
 
   /**
    * Classifies a sender. A removed member may not know of its removal yet, and at most one directory may use a member
-   * ID. `reported` are configurations that may be chosen.
+   * ID. `reported` lists the configurations from promises, which may have been chosen.
    */
   classifySender(from: number, directory: number, reported: readonly Configuration[]): SenderStatus {
     if (this.#hasRemoved(from)) return 'removed';

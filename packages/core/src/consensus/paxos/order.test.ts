@@ -15,7 +15,7 @@ describe('a late entry (from an older leader, but after an entry of a newer lead
     expect(effectsOfType(mutant.effects, 'apply').map((effect) => effect.entry.term)).toEqual([5, 1, 5]);
   });
 
-  it('is applied as a no-op also if the newer entry is in a snapshot (PI10)', () => {
+  it('is applied as a no-op even if the newer entry is in a snapshot (PI10)', () => {
     const recovered = { term: 6, snapshotIndex: 1, snapshotTerm: 5, accepted: LATE.slice(1), chosenIndex: 2 };
     expect(effectsOfType(new PaxosBench({ recovered }).effects, 'apply')[0]?.entry).toMatchObject({
       index: 2,

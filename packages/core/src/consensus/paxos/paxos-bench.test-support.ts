@@ -39,7 +39,7 @@ export class PaxosBench extends Bench<PaxosMessage> {
   /** Delivers the peer's promise for this candidate's newest prepare. */
   promise(from: number, reported: readonly Accepted[] = [], nextIndex = 0): PaxosEffect[] {
     const lastPrepare = this.sent('prepare', from).at(-1);
-    if (lastPrepare === undefined) throw new Error(`member ${from} was not asked`);
+    if (lastPrepare === undefined) throw new Error(`member ${from} was not sent a prepare`);
     const { ballot, fromIndex } = lastPrepare;
     return this.receive(from, { type: 'promise', ballot, fromIndex, accepted: reported, nextIndex });
   }

@@ -7,7 +7,7 @@
  *   §2.3 learning                        this file (`#learn`)
  *   §2.5 proposal numbers                ballots.ts
  *   §3   a new leader fills the gaps     this file (`#onElected`)
- *        changes of the members          membership.ts; SPEC.md says why they are safe
+ *        membership changes              membership.ts; SPEC.md says why they are safe
  */
 
 import { assert, unreachable } from '../../base/assert.ts';
@@ -79,7 +79,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
   constructor(options: PaxosOptions, outbox: Outbox<PaxosMessage>) {
     super();
     const { member, members, directory, reaches = () => false } = options;
-    assert(member > 0 && (members.length === 0 || members.includes(member)), 'a member is one of the members');
+    assert(member > 0 && (members.length === 0 || members.includes(member)), 'the member list includes this member');
     const context = new ReplicaContext(member, { ...DEFAULT_TIMING, ...options.timing }, outbox);
     this.#context = context;
     this.#options = options;
@@ -134,7 +134,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
   }
 
   step(nowUs: number, event: ReplicaEvent<PaxosMessage>): void {
-    assert(this.#started !== (event.type === 'start'), 'start comes first, and once');
+    assert(this.#started !== (event.type === 'start'), 'start is the first event, and occurs only once');
     this.#context.nowUs = nowUs;
     switch (event.type) {
       case 'start':
@@ -333,7 +333,9 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
 
   // ── leading (PMS §3) ──────────────────────────────────────────────────────────────────────────────────────
 
-  /** Proposes again what may have been chosen, fills gaps with no-ops, and then appends this ballot's first own entry. */
+  /**
+   * Re-proposes whatever may have been chosen, fills gaps with no-ops, and then appends this ballot's first new entry.
+   */
   #onElected(candidacy: Candidacy): void {
     const { ballot } = candidacy;
     this.#leadership = this.#newLeadership(ballot);
@@ -413,7 +415,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
       this.#clusterIdentity.onCommittedAsLeader();
       this.#learn(chosen);
     }
-    // A newly chosen configuration may have removed the leader's vote, in which case it has stepped down.
+    // A newly chosen configuration may have demoted or removed this leader, in which case it has stepped down.
     if (this.#leadership === null) return;
     leadership.completeChange();
     if (leadership.lease.isEnabled) leadership.lease.renew(leadership.confirmedRound);
@@ -538,7 +540,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
   }
 
   #onStateRestored({ index, configuration }: Event<'stateRestored'>): void {
-    assert(index <= this.#context.commitIndex, 'a restored state is committed here');
+    assert(index <= this.#context.commitIndex, 'a restored state is not ahead of the commit index');
     // A configuration that was learned since the start is the newest one.
     if (!this.#eligibility.knowsMembers && this.#membership.index === 0) this.#membership.learn(index, configuration);
     this.#eligibility.knowsMembers = true;
@@ -546,7 +548,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
   }
 
   #onSnapshotInstalled({ index, term, configuration, settled }: Event<'snapshotInstalled'>): void {
-    assert(index > this.#context.commitIndex, 'a snapshot never takes the state back');
+    assert(index > this.#context.commitIndex, 'a snapshot never rolls the state back');
     this.#slots.compact(index);
     this.#context.commitIndex = index;
     this.#appliedTerm = term;

@@ -13,6 +13,7 @@ export class Progress extends Archived {
   #assumedIndex: number;
   /** Whether the peer has replied since the last quorum check. */
   active = true;
+  /** The newest heartbeat round that the peer has acknowledged. */
   round = 0;
   sentRound = 0;
   sentChosen = 0;

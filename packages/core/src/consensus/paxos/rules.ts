@@ -18,9 +18,14 @@ export interface PaxosRules {
   readonly mayAccept: (ballot: number, promised: number, accepted: number) => boolean;
   /** PMS §2.2, P2c: whether a reported proposal replaces the best one so far. The highest ballot wins. */
   readonly binds: (reported: Accepted, known: Accepted) => boolean;
-  /** A promise reports the accepted entry of every requested index, even if it is known to be chosen (zoo rule M1). */
+  /**
+   * Whether a promise reports the entry at `index`. Every requested entry must be reported, even if it is known to be
+   * chosen (zoo rule M1).
+   */
   readonly tells: (index: number, commitIndex: number) => boolean;
-  /** An acceptor that has compacted a requested entry cannot report it, so it does not promise (zoo rule M1). */
+  /**
+   * Whether the acceptor can report all requested entries. If it has compacted any, it must not promise (zoo rule M1).
+   */
   readonly canTell: (fromIndex: number, firstIndex: number) => boolean;
   /** A later accept never replaces a chosen entry (zoo rule M9). */
   readonly mayReplace: (index: number, commitIndex: number) => boolean;
@@ -41,7 +46,7 @@ export interface PaxosRules {
   readonly sticksToLeader: () => boolean;
   /** Whether a leader without a responsive majority steps down (CheckQuorum). */
   readonly checksQuorum: () => boolean;
-  /** A lease begins when the leader sends the round, since members may receive it immediately (zoo rule R10). */
+  /** A lease begins when the leader sends the heartbeat, since members may receive it immediately (zoo rule R10). */
   readonly leaseFromUs: (roundSentUs: number, confirmedUs: number) => number;
   /**
    * A member may have granted a lease just before it restarted, so it promises only after that lease has expired (zoo
@@ -49,12 +54,13 @@ export interface PaxosRules {
    */
   readonly waitsOutLeases: () => boolean;
   /**
-   * Members promise to a transfer target despite the lease, so the old leader must give its lease up (zoo rule R25).
+   * Whether a leader keeps its lease during a leadership transfer. It must not, because members make promises to the
+   * transfer target despite the lease (zoo rule R25).
    */
   readonly keepsLeaseInHandover: () => boolean;
   /**
-   * A candidate also needs a majority of promises from every configuration reported in a promise, since it may be
-   * chosen.
+   * Whether a candidate also needs a majority of promises from each configuration that it discovers in a promise. It
+   * does, because such a configuration may have been chosen.
    */
   readonly asksToldVoters: () => boolean;
   /**

@@ -56,12 +56,12 @@ export class Slots extends Archived {
   }
 
   #slotAt(index: number): Slot {
-    return defined(this.#slots.get(index), 'something was accepted there');
+    return defined(this.#slots.get(index), 'a proposal was accepted at this index');
   }
 
   put(accepted: Accepted, mark: Mark): void {
     const { index } = accepted.entry;
-    assert(index > this.#baseIndex, 'what is compacted stays as it is');
+    assert(index > this.#baseIndex, 'a compacted slot is never overwritten');
     this.#slots.set(index, { accepted, mark });
     if (index > this.#lastIndex) this.#lastIndex = index;
     if (accepted.ballot > this.#highestBallot) this.#highestBallot = accepted.ballot;

@@ -1,6 +1,6 @@
 /**
- * Tracks the stable checkpoint: the latest state that a quorum has reached (§4.3). The log can be truncated up to
- * there.
+ * Tracks the stable checkpoint: the latest state that a quorum has reached (§4.3). The log can be truncated up to that
+ * checkpoint.
  */
 
 import { type Archive, Archived, map, varint } from '../codecs.ts';
@@ -39,7 +39,7 @@ export class Checkpoints extends Archived {
     return sequence % this.#interval === 0;
   }
 
-  /** Announces this member's own checkpoint. Returns whether this made it stable. */
+  /** Announces this member's own checkpoint. Returns whether the checkpoint became stable as a result. */
   announce(sequence: number, digest: string): boolean {
     const { proofs, member, broadcast } = this.#context;
     const vote = proofs.sign<Checkpoint>({ type: 'checkpoint', member, sequence, digest });

@@ -16,8 +16,9 @@ export interface PbftClientOptions {
   /** The client's ID, which is above all member IDs. */
   readonly client: number;
   readonly members: readonly number[];
+  /** Signs this client's requests and verifies the members' replies. */
   readonly seals: Signer;
-  /** Must be above every timestamp that this client has used, also before a restart. */
+  /** Must be above every timestamp that this client has used, including before a restart. */
   readonly firstTimestamp: number;
   /** Timeout after which the client retransmits its request to all members, with exponential backoff. */
   readonly retryUs: number;
@@ -57,7 +58,7 @@ export class PbftClient extends Archived {
   }
 
   ask(nowUs: number, operation: Uint8Array): void {
-    assert(this.idle, 'a client asks one thing at a time');
+    assert(this.idle, 'a client has at most one request in flight');
     const { client, seals: signer, members, send } = this.#options;
     this.#timestamp++;
     const unsigned = { type: 'request', client, timestamp: this.#timestamp, operation } as const;

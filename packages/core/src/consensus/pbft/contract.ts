@@ -73,6 +73,7 @@ export interface PbftStatus {
   readonly primary: number;
   /** The primary that the other members follow, even if this member has left that view. 0 if none is known. */
   readonly followed: number;
+  /** Sequence number of the last executed batch. */
   readonly executed: number;
   /** Sequence number of the last stable checkpoint. */
   readonly stable: number;

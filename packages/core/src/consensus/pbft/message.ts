@@ -1,6 +1,6 @@
 /**
  * The messages of members and clients, named as in the paper (§4). A signed message can serve as a proof for third
- * parties. Unsigned messages are checked against a digest, or only request data.
+ * parties. Unsigned messages are checked against a digest, or merely ask for data.
  */
 
 /** ⟨REQUEST, o, t, c⟩ (§4.1), signed by the client. */
@@ -47,8 +47,9 @@ export interface ViewChange extends Signed {
   readonly type: 'viewChange';
   /** The next view. */
   readonly view: number;
+  /** Sequence number of the sender's last stable checkpoint. */
   readonly stable: number;
-  /** C, which proves that checkpoint `stable` is stable. Empty for 0, the initial state. */
+  /** C, the proof for the checkpoint at `stable`. Empty if that is 0, the initial state. */
   readonly proof: readonly Checkpoint[];
   /** P, the certificates of batches that prepared above `stable`, by sequence number. */
   readonly prepared: readonly Certificate[];
@@ -85,14 +86,14 @@ export interface Suspicion extends Signed {
 /** The messages that members sign. */
 export type Statement = Vote | Checkpoint | ViewChange | NewView | Reply | Suspicion;
 
-/** Reports a member's progress (TOCS §5.2). Members that are ahead retransmit what it lacks. */
+/** Reports a member's progress (TOCS §5.2). Members that are ahead retransmit what the sender lacks. */
 export interface Status {
   readonly type: 'status';
   readonly view: number;
   readonly active: boolean;
   readonly executed: number;
   readonly stable: number;
-  /** Digests of batches and parts of a state that the sender requests from the receiver. */
+  /** Digests of the batches and snapshot parts that the sender requests from the receiver. */
   readonly missing: readonly string[];
 }
 
@@ -103,7 +104,7 @@ export type PbftMessage =
   | Checkpoint
   | ViewChange
   | NewView
-  /** Proves with the commits of a quorum that a batch committed (§4.2). */
+  /** Proves that a batch committed, by a quorum of commit votes (§4.2). */
   | { readonly type: 'committed'; readonly commits: readonly Vote[]; readonly batch: readonly Request[] }
   /** Proves that a checkpoint is stable (§4.3). */
   | { readonly type: 'stable'; readonly proof: readonly Checkpoint[] }

@@ -29,6 +29,7 @@ export interface PbftOptions {
   readonly member: number;
   /** All members, in any order; at most 16. Four members tolerate one fault. */
   readonly members: readonly number[];
+  /** Hashes, signs and verifies messages. */
   readonly seals: Signer;
   readonly service: Service;
   readonly timing?: Partial<PbftTiming>;
@@ -65,9 +66,9 @@ export function sortMembers(members: readonly number[]): readonly number[] {
 
 export function checkOptions({ member, members }: PbftOptions, shape: PbftShape): void {
   assert(members.length > 0 && members.length <= MEMBERS_MAX, 'PBFT has 1 to 16 members');
-  assert(members.includes(member), 'a member is one of the members');
-  assert(shape.checkpointEvery > 0 && shape.window >= 2 * shape.checkpointEvery, 'a window holds two checkpoints');
-  assert(shape.window <= WINDOW_MAX, 'a window has at most 1,024 numbers');
+  assert(members.includes(member), 'the member list includes this member');
+  assert(shape.checkpointEvery > 0 && shape.window >= 2 * shape.checkpointEvery, 'the window spans two checkpoints');
+  assert(shape.window <= WINDOW_MAX, 'a window has at most 1,024 sequence numbers');
   const votes = members.length * members.length * shape.window;
-  assert(votes <= NEW_VIEW_VOTES_MAX, 'a NEW-VIEW fits into a frame: fewer members, or a smaller window');
+  assert(votes <= NEW_VIEW_VOTES_MAX, 'a NEW-VIEW must fit into a frame: use fewer members or a smaller window');
 }

@@ -165,7 +165,7 @@ export class Ordering extends Archived {
     return null;
   }
 
-  /** Returns the batch that committed at this number, or null if none did or it has not arrived. */
+  /** Returns the batch that committed at this sequence number, or null if none did or it has not arrived. */
   committedAt(sequence: number): { readonly digest: string; readonly batch: readonly Request[] } | null {
     const slot = this.#slots.get(sequence);
     const digest = slot?.committed?.[0]?.digest;

@@ -125,7 +125,7 @@ export class Pbft extends Archived {
 
   step(nowUs: number, event: PbftEvent): void {
     assert(nowUs >= this.#nowUs, 'time never goes back');
-    assert(this.#started !== (event.type === 'start'), 'start comes first, and once');
+    assert(this.#started !== (event.type === 'start'), 'start is the first event, and occurs only once');
     this.#nowUs = nowUs;
     switch (event.type) {
       case 'start':
@@ -233,7 +233,7 @@ export class Pbft extends Archived {
     if (!this.#isPrimary()) this.#send(this.#proofs.getPrimary(this.#views.view), request);
   }
 
-  /** Proposed requests stay pending too, because a faulty primary may have sent the others different proposals. */
+  /** Keeps proposed requests pending, because a faulty primary may have sent different proposals to other members. */
   #onAccepted(batch: readonly Request[]): void {
     const { view } = this.#views;
     for (const request of batch) {
@@ -404,7 +404,9 @@ export class Pbft extends Archived {
     if (suspicion.view === this.#views.view) this.#onSuspected(this.#suspicions.add(suspicion));
   }
 
-  /** Relays the proof before leaving, because a faulty member may have sent its suspicion only to this member. */
+  /**
+   * Relays the proof before leaving the view, because a faulty member may have sent its suspicion only to this member.
+   */
   #onSuspected(proof: readonly Suspicion[]): void {
     const view = proof[0]?.view ?? -1;
     if (view < this.#views.view || !this.#proofs.isSuspected(proof)) return;
@@ -440,7 +442,7 @@ export class Pbft extends Archived {
     this.#nextStatusAtUs = this.#nowUs + this.#timing.statusUs;
     this.#lastSourceIndex = (this.#lastSourceIndex + 1) % Math.max(1, this.#others.length);
     const missing = this.#missingDigests();
-    // If the state has not changed, this member already has all its parts from an earlier checkpoint.
+    // If the state is unchanged since an earlier checkpoint, this member already has every part of the snapshot.
     if (this.#transfer !== null && missing.length === 0) this.#install(this.#transfer);
     const { view, active } = this.#views;
     const status = {
@@ -564,7 +566,7 @@ export class Pbft extends Archived {
     for (const other of this.#others) this.#send(other, message);
   }
 
-  /** Call `save` and `load` between two steps only. */
+  /** Call `save` and `load` only between steps. */
   archive(field: Archive): void {
     const image = this.#buildImage();
     const saved = field<PbftRecord>(recordCodec, image);

@@ -4,6 +4,7 @@ import type { Request } from './message.ts';
 
 interface PendingRequest {
   readonly request: Request;
+  /** When the request arrived, or when its timer was last restarted. */
   sinceUs: number;
   /** The latest view in which the request was proposed, or -1. */
   proposedIn: number;
@@ -18,7 +19,7 @@ const PENDING_REQUEST = record<PendingRequest>({
   proposedAtUs: varint,
 });
 
-/** Size at which a batch is full. Its last request may exceed it. */
+/** Size at which a batch is full. The last request may take the batch over this size. */
 const BATCH_BYTES = 512 * 1_024;
 /** Maximum size of a batch. It fits into one frame together with its commit certificate. */
 export const BATCH_BYTES_MAX = BATCH_BYTES + OPERATION_BYTES_MAX;

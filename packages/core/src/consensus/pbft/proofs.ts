@@ -37,6 +37,7 @@ export interface ViewStart {
 }
 
 export class Proofs {
+  /** f, the maximum number of faulty members. */
   readonly faults: number;
   readonly quorum: number;
   /**

@@ -6,7 +6,7 @@
 import { type Archive, Archived, bool, list, varint } from '../codecs.ts';
 import type { PbftRules } from './rules.ts';
 
-/** When this member first saw a request, and when it saw it proposed. */
+/** When this member first saw a request, and when it saw the proposal containing that request. */
 export interface RequestTimes {
   readonly sinceUs: number;
   readonly proposedAtUs: number;

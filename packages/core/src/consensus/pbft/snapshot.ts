@@ -41,7 +41,7 @@ export class Transfer extends Archived {
   digest: string;
   #contents = new Map<string, Uint8Array>();
 
-  /** `known` holds the parts of an earlier snapshot, which are reused if they are unchanged. */
+  /** `cachedParts` holds the parts of an earlier snapshot, which are reused if they are unchanged. */
   constructor(sequence: number, digest: string, known: ReadonlyMap<string, Uint8Array>) {
     super();
     this.sequence = sequence;
@@ -72,7 +72,7 @@ export class Transfer extends Archived {
 
   state(): Uint8Array {
     const parts = this.#partDigests();
-    assert(parts !== null && this.missingDigests().length === 0, 'a state is read when all of it is here');
+    assert(parts !== null && this.missingDigests().length === 0, 'the transfer is complete');
     return encoded((writer) => {
       for (const part of parts) writer.raw(this.#contents.get(part) as Uint8Array);
     });

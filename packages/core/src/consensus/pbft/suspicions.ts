@@ -1,5 +1,5 @@
 /**
- * Replaces a primary whose process has died without waiting for the timeout (SPEC.md, "A primary that has died"):
+ * Replaces a crashed primary before the view timeout expires (SPEC.md, "A primary that has died"):
  *
  *   connection closed ── the primary stays silent ──► suspicion ── a quorum suspects ──► every member leaves the view
  *
@@ -70,7 +70,6 @@ export class Suspicions extends Archived {
     this.restartSilenceTimer();
   }
 
-  /** Restarts the silence timer. */
   restartSilenceTimer(): void {
     if (this.#disconnect !== null)
       this.#disconnect = { ...this.#disconnect, silentSinceUs: this.#context.nowUs(), isConfirmed: false };

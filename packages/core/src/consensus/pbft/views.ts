@@ -1,8 +1,8 @@
 /**
  * Replaces a primary that makes no progress (§4.4, §4.5.2):
  *
- *   in view v ── a request waits too long, or f + 1 others have left ──► left, for view v + 1
- *   left ── a quorum has left too: the timeout begins ── NEW-VIEW in time ──► in view v + 1 ── else ──► left, for view v + 2
+ *   in view v ── a request waits too long, or f + 1 others have left ──► waiting for view v + 1
+ *   waiting ── a quorum has left v: timer starts ── NEW-VIEW in time ──► in view v + 1 ── else ──► waiting for v + 2
  */
 import { type Archive, Archived, map, varint, varintOr } from '../codecs.ts';
 import { signedCodec } from './codec.ts';
@@ -143,7 +143,7 @@ export class Views extends Archived {
 
   /**
    * Starts the timeout of the next view once a quorum has left the previous one (§4.5.2). Members that moved to even
-   * later views count too, or members in different views could wait for each other forever. The primary builds the
+   * later views count too; otherwise members in different views could wait for each other forever. The primary builds the
    * NEW-VIEW only from VIEW-CHANGE messages for exactly that view.
    */
   #maybeBeginView(): void {

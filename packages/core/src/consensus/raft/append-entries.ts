@@ -118,8 +118,8 @@ export class AppendEntries {
  */
 function dataDiffersError(): AssertionError {
   const message =
-    'The leader has another entry where this member has a committed one, so their data differ. Either the members were restored ' +
-    'from different backups, or some from none. Then restore all of them from one file, with the same options. Or the disks of other members have lost ' +
-    'acknowledged writes, which may still be here. Then copy every data directory before you replace a member.';
+    'The leader has a different entry where this member has a committed one, so their data differ. Either the members were restored ' +
+    'from different backups, or only some were restored: in that case, restore all of them from one file, with the same options. Or the disks of other members have lost ' +
+    'acknowledged writes, which this member may still have: in that case, copy every data directory before you replace a member.';
   return Object.assign(new AssertionError(message), { code: 'DataDiffers' });
 }

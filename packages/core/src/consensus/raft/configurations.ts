@@ -11,8 +11,8 @@ interface ConfigurationEntry {
 const CONFIGURATION_ENTRY = record<ConfigurationEntry>({ index: varint, configuration: configurationCodec });
 
 /**
- * The configurations in the log, and the last one before it. A member uses the newest, committed or not (§6). Truncating a
- * configuration entry restores the previous configuration (zoo rule R14).
+ * The configurations in the log, plus the last configuration before the log's first entry. A member uses the newest,
+ * committed or not (§6). Truncating a configuration entry restores the previous configuration (zoo rule R14).
  */
 export class Configurations extends Archived {
   #entries: ConfigurationEntry[];
@@ -31,13 +31,13 @@ export class Configurations extends Archived {
   }
 
   get #last(): ConfigurationEntry {
-    return defined(this.#entries.at(-1), 'there always is a configuration');
+    return defined(this.#entries.at(-1), 'there is always a configuration');
   }
 
   committed(commitIndex: number): Configuration {
     return defined(
       this.#entries.findLast(({ index }) => index <= commitIndex),
-      'what is compacted away is committed',
+      'only committed configurations are compacted',
     ).configuration;
   }
 
@@ -56,7 +56,7 @@ export class Configurations extends Archived {
   }
 
   append(index: number, configuration: Configuration): void {
-    assert(index > this.latestIndex, 'configurations follow each other');
+    assert(index > this.latestIndex, 'configuration indexes increase');
     this.#entries.push({ index, configuration });
   }
 

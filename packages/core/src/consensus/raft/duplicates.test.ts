@@ -26,7 +26,7 @@ it('a proposal that is forwarded three times is in the log three times and takes
   expect(cluster.runUntil(() => cluster.outcome(read).type === 'answer', 2_000_000)).toBe(true);
   const outcome = cluster.outcome(read);
   if (outcome.type !== 'answer' || outcome.answer.type !== 'ok' || outcome.answer.response.type !== 'range') {
-    throw new Error('the read has no answer');
+    throw new Error('the read returned no range response');
   }
   const [kv] = outcome.answer.response.kvs;
   expect([text(kv?.value ?? utf8('')), kv?.version]).toEqual(['B', 2]);

@@ -19,7 +19,7 @@ describe('a vote', () => {
     expect(reply?.after).toBe(vote?.mark);
   });
 
-  it('is durable before a candidate counts it for itself or requests other votes (R2, RI1)', () => {
+  it('must be durable before the candidate that cast it counts it or requests votes (R2, RI1)', () => {
     const member = new RaftBench();
     const requests = sendEffects(member.campaign([2]), 'requestVote').filter((send) => !send.message.preVote);
     expect(requests.map((send) => send.after)).toEqual([member.lastMark, member.lastMark]);
@@ -31,7 +31,7 @@ describe('a vote', () => {
     expect(member.role).toBe('leader');
   });
 
-  it('is given to one candidate per term, also after a restart (R2, RI1)', () => {
+  it('is given to one candidate per term, even after a restart (R2, RI1)', () => {
     const isGrantedToMember3 = (rules: Partial<RaftRules>): boolean | undefined => {
       const restarted = new RaftBench({ term: 5, votedFor: 2, rules });
       return sendEffects(restarted.receive(3, voteRequest()), 'voteReply')[0]?.message.granted;
@@ -44,8 +44,8 @@ describe('a vote', () => {
 
   it.each([
     { lastLogTerm: 3, lastLogIndex: 1, granted: true, why: 'a higher last term wins over a longer log' },
-    { lastLogTerm: 1, lastLogIndex: 9, granted: false, why: 'a longer log of a lower last term loses' },
-    { lastLogTerm: 2, lastLogIndex: 2, granted: false, why: 'a shorter log of the same last term loses' },
+    { lastLogTerm: 1, lastLogIndex: 9, granted: false, why: 'a longer log with a lower last term loses' },
+    { lastLogTerm: 2, lastLogIndex: 2, granted: false, why: 'a shorter log with the same last term loses' },
     { lastLogTerm: 2, lastLogIndex: 3, granted: true, why: 'an equal log is enough' },
   ])('is decided by last term, then last index: $why (R3, RI2)', ({ lastLogTerm, lastLogIndex, granted }) => {
     const isGranted = (preVote: boolean, rules: Partial<RaftRules> = {}): boolean | undefined => {
@@ -127,7 +127,7 @@ describe('a restarted member', () => {
 });
 
 describe('disruption', () => {
-  it('a member ignores a RequestVote of a higher term while it has a live leader (R12, RI4)', () => {
+  it('a member ignores a RequestVote with a higher term while it has a live leader (R12, RI4)', () => {
     const follower = new RaftBench({ term: 4 });
     follower.append(2);
     follower.nowUs += ELECTION_US - 1;
@@ -139,7 +139,7 @@ describe('disruption', () => {
     expect(sendEffects(follower.receive(3, voteRequest({ term: 9 })), 'voteReply')[0]?.message.granted).toBe(true);
   });
 
-  it('a RequestVote of a higher term deposes a leader only during a leadership transfer (R12, RI4)', () => {
+  it('a RequestVote with a higher term deposes a leader only during a leadership transfer (R12, RI4)', () => {
     const leader = new RaftBench().leadAndCommit();
     leader.receive(3, voteRequest({ term: 9 }));
     expect(leader.role).toBe('leader');

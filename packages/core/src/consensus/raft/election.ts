@@ -105,7 +105,7 @@ export class Election extends Archived {
     const comesFromLeader = type === 'append' || type === 'snapshotChunk';
     if (term < this.#term) return comesFromLeader || type === 'requestVote';
     if (term === this.#term) return true;
-    // A pre-vote, or its grant, names a term that nobody may have reached yet (zoo rule R4).
+    // A pre-vote request or grant carries a term that possibly no member has reached yet (zoo rule R4).
     if (type === 'requestVote' && message.preVote) return true;
     if (type === 'voteReply' && message.preVote && message.granted) return true;
     if (type === 'requestVote' && this.#disregardsVoteRequest(message)) return false;
@@ -177,7 +177,7 @@ export class Election extends Archived {
 
   // ── followers (§5.2) ──────────────────────────────────────────────────────────────────────────────────────
 
-  /** Called for each message of the current term's leader. It also ends a campaign in this term. */
+  /** Called for each message from the current term's leader. Also ends any campaign in this term. */
   followLeader(from: number): void {
     assert(this.#role !== 'leader', 'at most one leader is elected in a term (§5.2)');
     if (this.#role !== 'follower' || this.#leader !== from) this.#becomeFollower(this.#term, from);

@@ -20,7 +20,10 @@ import type { RaftOptions, RaftRules } from './rules.ts';
 const MAX_APPEND_ENTRIES = 1024;
 const MAX_APPEND_BYTES = 1024 * 1024;
 const MAX_UNCOMMITTED_BYTES = 64 * 1024 * 1024;
-/** A new commit index is piggybacked on the next message, but waits at most a heartbeat interval divided by this. */
+/**
+ * A new commit index is piggybacked on the next message, but is delayed by at most `heartbeatUs /
+ * COMMIT_DELAY_DIVISOR`.
+ */
 const COMMIT_DELAY_DIVISOR = 20;
 
 export interface LeadershipOptions {
@@ -223,7 +226,7 @@ export class Leadership extends Archived implements ReadLeader {
     let previousIndex = progress.nextIndex - 1;
     let previousTerm = this.#log.termAt(previousIndex);
     if (previousTerm === undefined && progress.state !== 'snapshot') {
-      // The previous entry is compacted. That is no conflict (zoo rule R18): the peer needs the snapshot.
+      // The previous entry is compacted. That is not a conflict (zoo rule R18): the peer needs the snapshot.
       progress.become('snapshot', progress.nextIndex);
       this.#sender.start(progress.peer);
     }
@@ -307,7 +310,7 @@ export class Leadership extends Archived implements ReadLeader {
     if (progress.isQuiet && progress.lossCheckRound === 0) progress.lossCheckRound = this.round + 1;
     if (progress.lossCheckRound === 0 || round < progress.lossCheckRound) return false;
     this.#context.emit(lostEntriesWarning(progress, Math.min(hintIndex, previousIndex)));
-    // The peer counts towards no majority until it has the entries again (SPEC.md, "Lost confirmations").
+    // The peer does not count towards a majority until it has the entries again (SPEC.md, "Lost confirmations").
     progress.resetMatchIndex();
     return true;
   }
@@ -429,7 +432,7 @@ export class Leadership extends Archived implements ReadLeader {
     this.#appendEntry(null, encodeConfiguration(configuration));
   }
 
-  /** Called when a membership change is complete. `previousCommitIndex` is the previous commit index. */
+  /** Called when a membership change is complete. */
   onConfigurationCommitted(previousCommitIndex: number): void {
     if (this.#changeId !== 0) {
       this.#context.emit({ type: 'changed', id: this.#changeId, index: this.#membership.latestIndex });
@@ -441,7 +444,10 @@ export class Leadership extends Archived implements ReadLeader {
     if (!this.#membership.mayVote(this.#context.member)) this.#stepDownAsNonVoter();
   }
 
-  /** §6: a leader without a vote leads until that configuration is committed. It then asks the voter with the longest log to campaign. */
+  /**
+   * §6: a leader that was demoted or removed keeps leading until the new configuration is committed. It then asks the
+   * voter with the longest log to campaign.
+   */
   #stepDownAsNonVoter(): void {
     this.replicate();
     const [successor] = this.successors();
@@ -534,7 +540,7 @@ export class Leadership extends Archived implements ReadLeader {
 function lostEntriesWarning({ peer, matchIndex }: Progress, from: number): Effect<never> {
   const message =
     `Member ${peer} has lost log entries from index ${from} on, although it had confirmed all up to ${matchIndex}: its disk ` +
-    'did not keep what it had synced. The leader sends them again. Until then the cluster tolerates one failure less. ' +
-    'Check the disk of that member. If it is not sound, replace the member: polder member replace NAME.';
+    'did not keep what it had synced. The leader sends them again. Until then the cluster tolerates one fewer failure. ' +
+    'Check the disk of that member. If it is faulty, replace the member: polder member replace NAME.';
   return { type: 'warning', code: 'LostEntries', member: peer, message };
 }

@@ -25,7 +25,7 @@ describe('lease reads', () => {
     expect(sendEffects(effects, 'append')).toEqual([]);
   });
 
-  it('a lease expires 0.9 election timeouts after its heartbeat was sent, not acknowledged (R10, RI30)', () => {
+  it('a lease lasts 0.9 election timeouts from sending the heartbeat, not from its ack (R10, RI30)', () => {
     const leader = new RaftBench({ leaseReads: true }).leadAndCommit();
     leader.advanceClock(HEARTBEAT_US);
     leader.nowUs += ELECTION_US * 0.9 - 1;

@@ -38,6 +38,7 @@ function outcome(bench: RaftBench, id: number): string {
   return rejected?.reason ?? (done === undefined ? 'under way' : 'changed');
 }
 
+/** Lists the member IDs, with the suffix `v` for a voter and `o` for an old voter of a joint configuration. */
 function formatMembers(configuration: Configuration): string {
   return configuration.members.map(({ id, votes, voted }) => `${id}${votes ? 'v' : ''}${voted ? 'o' : ''}`).join(' ');
 }
@@ -64,7 +65,7 @@ function configurationEntry(index: number, term: number, configuration: Configur
   return { index, term, origin: null, command: encodeConfiguration(configuration) };
 }
 
-describe('a change of membership', () => {
+describe('a membership change', () => {
   it('is made by the leader only', () => {
     const follower = new RaftBench();
     change(follower, 1, add(4));
@@ -265,7 +266,7 @@ describe('a leader that removes itself', () => {
     persistAndAck(leader, 2, 3);
     expect(leader.status().configuration.joint).toBe(false);
     leader.persisted();
-    // One of the voters 2 and 3 is no majority, and this member's own copy does not count.
+    // Member 2 alone is not a majority of voters 2 and 3, and the leader's own copy does not count.
     leader.appended(2);
     expect(leader.role).toBe('leader');
     const effects = leader.appended(3);
@@ -328,7 +329,7 @@ describe('a member that was removed', () => {
     expect(effects).toEqual([]);
   });
 
-  it('checks with its peers for its removal if it is a leaderless learner, and keeps its term (RI28)', () => {
+  it('asks its peers whether it was removed if it is a leaderless learner, and keeps its term (RI28)', () => {
     const bench = new RaftBench();
     const learner = leaveJoint(applyChanges(initialConfiguration([1, 2, 3]), [{ type: 'demote', id: 1 }]));
     bench.append(2, { entries: [configurationEntry(1, bench.term, learner)], commitIndex: 1 });

@@ -26,7 +26,7 @@ import { type QuorumPurpose, RAFT_RULES, type RaftRules } from './rules.ts';
  * This member's view of the membership: whose messages it accepts, whom it sends to, and whose votes count (§6;
  * dissertation §4).
  *
- *   simple ── change of voters ──► joint: both sets must agree ── committed ──► simple: the leader appends it by itself
+ *   simple ── change of voters ──► joint: both sets must agree ── committed ──► simple: appended automatically by the leader
  *      └───── change of learners ────────────────────────────────────────────────►┘
  */
 export class Membership extends Archived {
@@ -53,7 +53,7 @@ export class Membership extends Archived {
     this.#initialPeers = initialPeers(first, context.member);
   }
 
-  /** Whether this member joins a running cluster. */
+  /** Whether this member is joining a running cluster. */
   get isJoining(): boolean {
     return this.#isJoining;
   }
@@ -98,7 +98,7 @@ export class Membership extends Archived {
 
   /**
    * Whether the member votes in the newest configuration, or in an earlier one while the newest is not known to be committed.
-   * It may be the only member that has the newest one, so the others may need it to lead once more (zoo rule R16;
+   * That member may hold the only copy of the newest configuration, so the others may need it to lead once more (zoo rule R16;
    * dissertation §4.2.2).
    */
   mayStillVote(id: number): boolean {
@@ -137,8 +137,8 @@ export class Membership extends Archived {
   }
 
   /**
-   * Adopts the configuration from a snapshot or from this member's own state. It is empty if no leader had written one
-   * yet.
+   * Adopts the configuration from a snapshot or from this member's own state. `configuration` is empty if no leader had
+   * written one yet.
    */
   install(index: number, configuration: Uint8Array, lastIndex: number): void {
     this.#install(index, configuration, lastIndex);
@@ -262,7 +262,7 @@ export class Membership extends Archived {
 export class Electorate {
   readonly #rules: RaftRules;
   readonly #sets: readonly (readonly number[])[];
-  /** Reusable buffers for sorting one value per voter, one for each set. */
+  /** One reusable sort buffer per voter set, with a slot for each voter. */
   readonly #scratch: readonly Float64Array[];
 
   constructor(configuration: Configuration, rules: RaftRules) {
@@ -287,7 +287,7 @@ export class Electorate {
   getQuorumValue(purpose: QuorumPurpose, valueOf: (member: number) => number): number {
     let reached = Number.POSITIVE_INFINITY;
     for (const [i, set] of this.#sets.entries()) {
-      const values = defined(this.#scratch[i], 'each set has its scratch');
+      const values = defined(this.#scratch[i], 'each set has a sort buffer');
       // Insertion sort, which is several times faster than `sort` for so few values.
       for (let j = 0; j < set.length; j++) {
         const value = valueOf(set[j] as number);
@@ -297,7 +297,7 @@ export class Electorate {
         values[position] = value;
       }
       const quorumSize = this.#majoritySize(set, purpose);
-      reached = Math.min(reached, defined(values[values.length - quorumSize], 'a majority is among the members'));
+      reached = Math.min(reached, defined(values[values.length - quorumSize], 'a majority is no larger than the voter set'));
     }
     return reached;
   }

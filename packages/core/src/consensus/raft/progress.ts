@@ -6,10 +6,10 @@ const MAX_QUIET_HEARTBEATS = 10;
 const STATES = ['probe', 'replicate', 'snapshot'] as const;
 
 /**
- * The leader's state for one peer (Figure 2, "Volatile state on leaders": `matchIndex` and `nextIndex`). In state
- * - `probe` the leader does not know yet where the logs agree, so it sends one message at a time;
- * - `replicate` it knows, and sends without waiting for replies;
- * - `snapshot` the peer needs entries that are compacted away, so it receives a snapshot instead.
+ * The leader's state for one peer (Figure 2, "Volatile state on leaders": `matchIndex` and `nextIndex`). The states are:
+ * - `probe`: the leader does not know yet where the logs agree, so it sends one message at a time;
+ * - `replicate`: the leader knows the match point, and sends without waiting for replies;
+ * - `snapshot`: the peer needs entries that are compacted away, so it receives a snapshot instead.
  */
 export class Progress extends Archived {
   peer: number;
@@ -48,7 +48,7 @@ export class Progress extends Archived {
   }
 
   onSent(lastIndex: number, bytes: number): void {
-    assert(lastIndex >= this.nextIndex, 'what is sent moves on');
+    assert(lastIndex >= this.nextIndex, 'sending advances nextIndex');
     this.nextIndex = lastIndex + 1;
     this.#window.onSent(lastIndex, bytes);
   }
@@ -86,7 +86,7 @@ export class Progress extends Archived {
     this.nextIndex = nextIndex;
     this.probing = false;
     this.#window.clear();
-    assert(this.nextIndex > this.matchIndex, 'next is always above match');
+    assert(this.nextIndex > this.matchIndex, 'nextIndex is above matchIndex');
   }
 
   archive(field: Archive): void {

@@ -21,6 +21,7 @@ export interface RaftBenchOptions extends BenchOptions {
   readonly reluctance?: number;
   readonly directories?: ReadonlyMap<number, number>;
   readonly snapshots?: Partial<SnapshotTransferOptions>;
+  /** Whether the member is connected to the peer. */
   readonly reaches?: (peer: number) => boolean;
   /** Index of the last entry in the recovered state. */
   readonly snapshotIndex?: number;

@@ -10,7 +10,7 @@
  *     Followers, Candidates     election.ts
  *     Leaders                   leadership.ts
  *
- * Beyond Figure 2: membership.ts (§6), and one folder up snapshot-sender.ts and snapshot-receiver.ts (§7), reads.ts, proposals.ts and
+ * Beyond Figure 2: membership.ts (§6), and, in the parent directory, snapshot-sender.ts and snapshot-receiver.ts (§7), reads.ts, proposals.ts and
  * sessions.ts (§8). rules.ts lists every decision that tests can replace.
  */
 
@@ -69,7 +69,7 @@ export class Raft extends Archived implements Replica<RaftMessage> {
   constructor(options: RaftOptions, outbox: Outbox<RaftMessage>) {
     super();
     const { member, members, directory, reaches = () => false } = options;
-    assert(member > 0 && (members.length === 0 || members.includes(member)), 'a member is one of the members');
+    assert(member > 0 && (members.length === 0 || members.includes(member)), 'the member list includes this member');
     const context = new ReplicaContext(member, { ...DEFAULT_TIMING, ...options.timing }, outbox);
     this.#context = context;
     this.#proposals = new Proposals(context);
@@ -134,7 +134,7 @@ export class Raft extends Archived implements Replica<RaftMessage> {
   }
 
   step(nowUs: number, event: ReplicaEvent<RaftMessage>): void {
-    assert(this.#started !== (event.type === 'start'), 'start comes first, and once');
+    assert(this.#started !== (event.type === 'start'), 'start is the first event, and occurs only once');
     const context = this.#context;
     context.nowUs = nowUs;
     switch (event.type) {
@@ -371,7 +371,7 @@ export class Raft extends Archived implements Replica<RaftMessage> {
 
   /** "If commitIndex > lastApplied: apply log[lastApplied]" (§5.3). The driver applies the entries in this order, once durable. */
   #commit(commitIndex: number): void {
-    assert(commitIndex <= this.#log.lastIndex, 'nothing is committed that is not in the log');
+    assert(commitIndex <= this.#log.lastIndex, 'only entries in the log are committed');
     const previousCommitIndex = this.#context.commitIndex;
     for (let index = previousCommitIndex + 1; index <= commitIndex; index++) {
       const entry = this.#log.entryAt(index);
@@ -402,14 +402,14 @@ export class Raft extends Archived implements Replica<RaftMessage> {
   }
 
   #onStateRestored({ index, configuration }: Event<'stateRestored'>): void {
-    assert(index <= this.#context.commitIndex, 'a restored state is committed here');
+    assert(index <= this.#context.commitIndex, 'a restored state is not ahead of the commit index');
     if (!this.#eligibility.knowsMembers) this.#membership.install(index, configuration, this.#log.lastIndex);
     this.#eligibility.knowsMembers = true;
     this.#snapshots.onInstalled(index);
   }
 
   #onSnapshotInstalled({ index, term, configuration, settled }: Event<'snapshotInstalled'>): void {
-    assert(index > this.#context.commitIndex, 'a snapshot never takes the state back');
+    assert(index > this.#context.commitIndex, 'a snapshot never rolls the state back');
     this.#log.reset(index, term);
     this.#membership.install(index, configuration, this.#log.lastIndex);
     this.#context.commitIndex = index;

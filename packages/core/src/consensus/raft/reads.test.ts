@@ -106,7 +106,7 @@ describe('a proposal', () => {
     ]);
   });
 
-  it('ends as Unknown if it is committed but cannot be applied because the disk does not write (R23, RI13)', () => {
+  it('ends as Unknown if it is committed but cannot be applied because the disk is stalled (R23, RI13)', () => {
     const followerWithCommit = (): RaftBench => {
       const follower = new RaftBench({ term: 1 });
       follower.append(2);
@@ -133,7 +133,7 @@ describe('a proposal', () => {
     expect(isolatedMember.sent('forward')).toEqual([]);
   });
 
-  it('is sent to the next leader again, with the same sequence (R27, RI14)', () => {
+  it('is resent to the next leader with the same sequence number (R27, RI14)', () => {
     const follower = new RaftBench({ term: 1 });
     follower.append(2);
     follower.propose(1);

@@ -55,7 +55,7 @@ describe('a member with a new data directory', () => {
     newMember.advanceClock(HEARTBEAT_US);
     for (const peer of [2, 3, 4]) newMember.receive(peer, { type: 'registered', directory: directoryOf(1) });
     newMember.advanceClock(10 * ELECTION_US);
-    expect(countRegistrations(), 'it reaches member 5').toBe(0);
+    expect(countRegistrations(), 'member 5 is still connected').toBe(0);
     connectedPeers = [];
     newMember.advanceClock(HEARTBEAT_US);
     expect(countRegistrations()).toBe(1);
@@ -144,7 +144,7 @@ describe('a member with a new data directory', () => {
   });
 
   it.each([1, 2, 3, 4, 5, 6, 7])(
-    'needs so many acks that two directories cannot register under one ID (%i members) (R26, RI20)',
+    'needs enough acks that two directories cannot register under one ID (%i members) (R26, RI20)',
     (members) => {
       const newMember = new RaftBench({ members, registered: false, directories: NO_BINDINGS });
       let ackCount = 0;

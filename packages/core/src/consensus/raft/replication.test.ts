@@ -137,7 +137,7 @@ describe('a follower', () => {
     expect(follower.commitIndex).toBe(2);
     const conflict = { previousIndex: 1, previousTerm: 1, entries: [entry(2, 2)] };
     expect(() => follower.append(2, conflict)).toThrow(
-      'The leader has another entry where this member has a committed one',
+      'The leader has a different entry where this member has a committed one',
     );
   });
 
@@ -161,7 +161,7 @@ describe('a follower', () => {
     expect(acknowledged({ matchIndex: (previous, length) => previous + length + 2 })).toBe(4);
   });
 
-  it('returns a conflict hint if the previous entry is missing or of another term (R7, RI10)', () => {
+  it('returns a conflict hint if the previous entry is missing or has a different term (R7, RI10)', () => {
     const follower = new RaftBench({ log: [1, 2, 2], term: 4 });
     const hint = (previousIndex: number, previousTerm: number) =>
       sendEffects(follower.append(2, { previousIndex, previousTerm }), 'conflict')[0]?.message;

@@ -21,7 +21,7 @@ export type QuorumPurpose = 'elect' | 'commit' | 'read' | 'lead';
 export interface RaftRules {
   /** Dissertation §9.6: whether to use pre-vote, that is, to ask a majority before raising the term. */
   readonly asksFirst: () => boolean;
-  /** §5.4.1: whether the candidate's log is at least as up to date as the voter's. Only then may the voter vote for it. */
+  /** §5.4.1: whether the candidate's log is at least as up to date as the voter's. Only then is the vote granted. */
   readonly isUpToDate: (candidate: LogPosition, voter: LogPosition) => boolean;
   /** §5.2: a member votes once per term, for the first candidate that qualifies. */
   readonly mayGrantVote: (votedFor: number, candidate: number) => boolean;
@@ -62,7 +62,7 @@ export interface RaftRules {
   /** Dissertation §4.2.3: whether a member with a live leader rejects vote requests. */
   readonly sticksToLeader: () => boolean;
   /**
-   * Dissertation §6.4.1: a lease begins when the leader sends the round, since followers may receive it immediately
+   * Dissertation §6.4.1: a lease begins when the leader sends the heartbeat, since followers may receive it immediately
    * (zoo rule R10).
    */
   readonly leaseFromUs: (roundSentUs: number, confirmedUs: number) => number;

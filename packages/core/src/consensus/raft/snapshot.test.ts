@@ -49,7 +49,7 @@ describe('a snapshot received from the leader', () => {
     expect(effectsOfType(follower.effects, 'apply').map((apply) => apply.entry.index)).toEqual([10]);
   });
 
-  it('changes nothing if it is not ahead of the commit index, even if it was when the transfer began (R17, RI18)', () => {
+  it('is ignored if the commit index has caught up with it, even during the transfer (R17, RI18)', () => {
     const follower = new RaftBench({ log: [1, 1, 1], term: 3 });
     follower.receive(2, { ...chunk, index: 3, snapshotTerm: 1, offset: 0, data: utf8('a'), done: true });
     follower.append(2, { previousIndex: 3, previousTerm: 1, commitIndex: 3 });
@@ -69,7 +69,7 @@ describe('a snapshot received from the leader', () => {
     expect(follower.lastIndex).toBe(3);
   });
 
-  it('is requested again from the start if it is damaged, while the member continues (R17, RI18)', () => {
+  it('is requested again from the start if it is damaged, while the member keeps running (R17, RI18)', () => {
     const follower = new RaftBench({ log: [1, 1], term: 3 });
     receiveWhole(follower);
     const refused = follower.step({ ...stored, nextOffset: 0 });
@@ -102,7 +102,7 @@ describe('a snapshot received from the leader', () => {
     expect(effectsOfType(lateEffects, 'installSnapshot')).toEqual([]);
   });
 
-  it('rejects the local proposals that it contains with Unknown, since their results are lost (R23, RI13)', () => {
+  it('makes the local proposals in it fail as Unknown, since their results are lost (R23, RI13)', () => {
     const follower = new RaftBench({ log: [1, 1], term: 3 });
     follower.append(2);
     follower.propose(1);
@@ -262,7 +262,7 @@ describe('a leader that sends a snapshot', () => {
   });
 });
 
-describe('a saved member', () => {
+describe('a member that is saved and reloaded', () => {
   /**
    * Runs three members on a network that loses and reorders messages, with random proposals, reads, compactions and
    * clock advances.

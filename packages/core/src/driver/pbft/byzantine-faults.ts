@@ -159,7 +159,7 @@ export class ByzantineBehavior {
     if (oldFrame !== undefined) this.#options.send(to, oldFrame);
   }
 
-  /** Signs a modified statement again. `contentOf` excludes the old signature. */
+  /** Signs a modified statement again. `bytesToSign` excludes the old signature. */
   #sign<S extends Statement>(statement: S): S {
     return { ...statement, signature: this.#options.seals.sign(contentOf(statement)) };
   }

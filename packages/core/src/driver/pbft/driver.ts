@@ -1,7 +1,7 @@
 /**
  * Runs a PBFT member with a state machine, with the same interface as the Raft and Paxos driver (`../driver.ts`):
  *
- *   callers ──► requests ──► clients of PBFT ──► members ──► f + 1 equal receipts ──► this member catches up ──► callers
+ *   callers ──► requests ──► PBFT clients ──► members ──► f + 1 equal receipts ──► this member catches up ──► callers
  *
  * A receipt is a member's digest of the results. The caller trusts only this member: the response is computed
  * here, and the receipts prove that the other members computed the same.
@@ -83,8 +83,8 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
   readonly #signer: Signer;
   readonly #executor: Executor<Result, Query, Answer>;
   /**
-   * The fixed membership. `options.members` applies only until the cluster's first agreement; after that the log's list
-   * does.
+   * The fixed membership. `options.members` applies only until the cluster's first agreement; after that, the list
+   * recorded in the log applies.
    */
   #members: readonly number[];
   #requests: Requests;
@@ -95,7 +95,7 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
   /** Ids of requested membership changes, which are rejected in the next iteration. */
   #changes: number[] = [];
   #queries = new Map<number, Query>();
-  /** Orders (batches of commands) that have a confirmed receipt, but that this member has not executed yet. */
+  /** Batches that have a confirmed receipt, but that this member has not executed yet. */
   #answeredOrders: AnsweredOrder[] = [];
   #stopped = false;
   /** Only feeds the status, since the other members replace a primary whose disk hangs. Not part of the saved state. */
@@ -113,7 +113,7 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
     this.#stallDetector = new StallDetector(timing.viewTimeoutUs);
     assert(
       members.length <= MAX_MEMBERS && members.every((id) => id < FIRST_CLIENT_ID),
-      'PBFT has few members with low numbers',
+      'PBFT has at most 16 members, with IDs below the first client ID',
     );
     this.#signer = {
       digest: (bytes) => options.seals.digest(bytes),
@@ -243,7 +243,8 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
     const index = stateMachine.appliedIndex();
     // A new primary leads once it has begun its term.
     const isLeader = active && primary === member && timekeeper === member;
-    // A member that is alone in a view change still follows the others' primary, which serves its callers.
+    // A member that started a view change alone still follows the others' primary, which keeps serving this member's
+    // callers.
     const isFollower = followed !== 0 && followed !== member;
     const role = isLeader ? 'leader' : 'follower';
     return {
@@ -354,7 +355,7 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
     this.#options.clients.onStarted();
   }
 
-  /** Responds to the callers of all confirmed orders that this member has also executed. */
+  /** Responds to the callers of all confirmed batches that this member has also executed. */
   #respondToCallers(): void {
     const index = this.#options.stateMachine.appliedIndex();
     const all = [...this.#answeredOrders, ...this.#requests.takeAnswered()];
@@ -403,8 +404,8 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
 
   archive(field: Archive): void {
     const { timekeeper, queryCodec } = this.#options;
-    assert(this.#inbox.length === 0, 'a driver is saved between turns');
-    assert(queryCodec !== undefined, 'a driver that is saved knows the bytes of its queries');
+    assert(this.#inbox.length === 0, 'a driver is saved between iterations');
+    assert(queryCodec !== undefined, 'saving a driver requires a queryCodec');
     this.#nextId = field(varint, this.#nextId);
     this.#boot = field(varint, this.#boot);
     this.#queries = field(map(varint, queryCodec), this.#queries);
@@ -454,12 +455,12 @@ function tryDecode(frame: Uint8Array): ReturnType<typeof readPbftMessage> | null
 }
 
 function divergedError(): PolderError {
-  const problem = 'This member computed another result than the others, so its state is wrong';
-  const message = `${problem}. Stop it, delete its data directory, give it a new key, and start it again: it takes the state from the others.`;
+  const problem = 'This member computed a different result from the others, so its state is wrong';
+  const message = `${problem}. Stop it, delete its data directory, give it a new key, and start it again: it will fetch the state from the others.`;
   return new PolderError('Diverged', message);
 }
 
-// ── PBFT's times and sizes for members that were configured as for Raft ─────────────────────────────────────
+// ── PBFT timing and window sizes, derived from the Raft-style options ── ─────────────────────────────────────
 
 export function pbftTiming(timing: Partial<Timing>): PbftTiming & Pick<Timing, 'proposalTimeoutUs'> {
   const { electionTimeoutUs, heartbeatUs, proposalTimeoutUs } = { ...DEFAULT_TIMING, ...timing };

@@ -15,7 +15,7 @@ import type { Service, Signer } from '../../consensus/pbft/index.ts';
 import type { Codec } from '../../consensus/replica.ts';
 import type { StateMachine } from '../../consensus/state-machine.ts';
 
-// ── orders and receipts ───────────────────────────────────────────────────────────────────────────────────
+// ── batches and receipts ───────────────────────────────────────────────────────────────────────────────────
 
 export interface OrderedCommand {
   /** Increases within one incarnation of the member, as in `Origin`. */
@@ -23,10 +23,7 @@ export interface OrderedCommand {
   readonly command: Uint8Array;
 }
 
-/**
- * A batch of one member's commands, sent as one PBFT request so that one signature covers them all. "Order" in this
- * file always means such a batch (as in a purchase order), never a sequence.
- */
+/** A batch of one member's commands, sent as one PBFT request so that one signature covers them all. */
 export interface Order {
   /** The member's incarnation number. */
   readonly boot: number;
@@ -40,15 +37,15 @@ export interface Order {
   readonly commands: readonly OrderedCommand[];
 }
 
-/** The result of an order, which is identical on all correct members. */
+/** The result of a batch, which is identical on all correct members. */
 interface Receipt {
-  /** The state machine's applied index after the order. */
+  /** The state machine's applied index after the batch. */
   readonly index: number;
   /** Digest of the results. */
   readonly digest: string;
 }
 
-/** Maximum number of commands in one order. */
+/** Maximum number of commands in one batch. */
 export const COMMANDS_MAX = 1_024;
 
 const ORDER = record<Order>({
@@ -63,7 +60,7 @@ export function encodeOrder(order: Order): Uint8Array {
   return encoded((writer) => ORDER.encode(writer, order));
 }
 
-/** Returns null if the bytes are not an order, because a Byzantine member may send anything. */
+/** Returns null if the bytes are not a batch, because a Byzantine member may send anything. */
 function decodeOrder(operation: Uint8Array): Order | null {
   try {
     const reader = new ByteReader(operation);
@@ -98,7 +95,7 @@ interface AppliedCommand<Result> {
 }
 
 /**
- * The local results of one of this member's orders. An element of `applied` is null for a rejected or duplicate
+ * The local results of one of this member's batches. An element of `applied` is null for a rejected or duplicate
  * command.
  */
 export interface OrderResults<Result> {
@@ -116,8 +113,8 @@ export interface ExecutorOptions<Result, Query, Answer> {
 }
 
 /**
- * Executes orders on the state machine. Call `begin` before an incarnation's first order, and `take` once for each of
- * this member's orders, or their results stay in memory.
+ * Executes command batches on the state machine. Call `begin` before an incarnation's first batch, and `takeResults`
+ * once for each of this member's batches; otherwise their results stay in memory.
  */
 export class Executor<Result, Query, Answer> extends Archived implements Service {
   readonly #options: ExecutorOptions<Result, Query, Answer>;
@@ -125,7 +122,7 @@ export class Executor<Result, Query, Answer> extends Archived implements Service
   #term = 1;
   /** The member that began the term, or 0. */
   #timekeeper = 0;
-  /** Results by order ID, kept until `take`. */
+  /** Results by batch ID, kept until `takeResults`. */
   #results = new Map<number, OrderResults<Result>>();
 
   constructor(options: ExecutorOptions<Result, Query, Answer>) {
@@ -141,7 +138,7 @@ export class Executor<Result, Query, Answer> extends Archived implements Service
     return this.#timekeeper;
   }
 
-  /** Starts keeping the results of this incarnation's orders for `take`. */
+  /** Starts keeping the results of this incarnation's batches for `takeResults`. */
   begin(boot: number): void {
     this.#boot = boot;
   }
@@ -163,7 +160,7 @@ export class Executor<Result, Query, Answer> extends Archived implements Service
   }
 
   /**
-   * Removes and returns the results of an order. Returns null if this member skipped the order by catching up through
+   * Removes and returns the results of a batch. Returns null if this member skipped the batch by catching up through
    * state transfer.
    */
   take(order: number): OrderResults<Result> | null {
@@ -223,7 +220,7 @@ export class Executor<Result, Query, Answer> extends Archived implements Service
   }
 }
 
-// ── the bytes of results ──────────────────────────────────────────────────────────────────────────────────
+// ── encoding of results  ──────────────────────────────────────────────────────────────────────────────────
 
 const KINDS = ['undefined', 'null', 'false', 'true', 'number', 'bigint', 'string', 'bytes', 'list', 'record'] as const;
 type Kind = (typeof KINDS)[number];

@@ -164,7 +164,7 @@ export class PbftHost extends JournalHost<Event, PbftEffect, UnreachableEvent> {
   }
 
   archive(field: Archive): void {
-    assert(this.inbox.length === 0 && this.effects.length === 0, 'a host is saved between turns');
+    assert(this.inbox.length === 0 && this.effects.length === 0, 'a host is saved between iterations');
     this.#adoptMembers(field(list(varint), [...this.#members]));
     archivePart(field, this.#pbft);
     archivePart(field, this.journal);
@@ -201,8 +201,8 @@ export function inferMembers(
   const minSigners = Math.min(...signers);
   if (minSigners >= rules.quorum(members.length, rules.faults(members.length))) return members;
   if (minSigners === 1) return [member];
-  const problem = `The log was written by a cluster in which ${minSigners} members could agree, and the list has ${members.length}`;
-  const advice = 'PBFT cannot change its members. Start this one with the list that it had before.';
+  const problem = `The log was written by a cluster in which ${minSigners} members formed a quorum, but the list has ${members.length}`;
+  const advice = 'PBFT cannot change its members. Start this member with the list that it had before.';
   throw new PolderError('WrongMembers', `${problem}. ${advice}`);
 }
 

@@ -1,5 +1,5 @@
 /**
- * Batches the requests of this member's callers, and submits each batch (an `Order`) through a pool of PBFT clients
+ * Batches the requests of this member's callers, and submits each batch (a `CommandBatch`) through a pool of PBFT clients
  * (`consensus/pbft/client.ts`). Each client can have only one request in flight.
  */
 import {
@@ -20,7 +20,7 @@ import { COMMANDS_MAX, encodeOrder, type OrderedCommand } from './executor.ts';
 
 export const CLIENT_POOL_SIZE = 16;
 const PENDING_MAX = 8_192;
-/** Size at which an order is full, unless its only command is larger. */
+/** Maximum size of a batch. A single larger command is sent in a batch of its own. */
 const ORDER_BYTES = 256 * 1_024;
 /** Number of client timestamps reserved for each incarnation. */
 const TIMESTAMPS_PER_BOOT = 2 ** 30;
@@ -39,7 +39,7 @@ interface SentOrder {
   readonly reads: readonly number[];
 }
 
-/** An order for which f + 1 members returned the same receipt (applied index and digest of the results). */
+/** A batch for which f + 1 members returned the same receipt (applied index and digest of the results). */
 export interface AnsweredOrder extends SentOrder {
   readonly receipt: Uint8Array;
 }
@@ -56,27 +56,26 @@ export interface RequestsOptions extends Pick<PbftClientOptions, 'members' | 'se
 }
 
 /**
- * Call `begin` first, once the log is read. In each iteration the driver passes on replies, calls `turn` and
- * `takeAnswered`, and calls `settle` for each request that it answers.
+ * Call `begin` first, once the log is read. In each iteration the driver passes on replies, calls `tick` and
+ * `takeConfirmed`, and calls `settle` for each request that it answers.
  */
 export class Requests extends Archived {
   readonly #options: RequestsOptions;
   #boot = 0;
   #clients: PbftClient[] = [];
-  /** Each client's order in flight. */
+  /** Each client's batch in flight. */
   #ordersInFlight: (SentOrder | null)[] = [];
   /** Requests without an outcome, oldest first. */
   #pending = new Map<number, PendingRequest>();
-  /** Pending requests that are not in an order yet. */
+  /** Pending requests that are not in a batch yet. */
   #unsent: PendingRequest[] = [];
   #highestId = 0;
-  /** Number of orders so far. */
   #orderCount = 0;
-  /** The term to ask for in the next order, or 0. */
+  /** The term to ask for in the next batch, or 0. */
   #termToRequest = 0;
   /** The most recently requested term. */
   #requestedTerm = 0;
-  /** Whether an order is due even if it is empty. */
+  /** Whether a batch is due even if it is empty. */
   #isProbeDue = false;
   #answered: AnsweredOrder[] = [];
 
@@ -104,7 +103,7 @@ export class Requests extends Archived {
     if (term > this.#requestedTerm) this.#termToRequest = term;
   }
 
-  /** Sends an empty order, unless another order is in flight. */
+  /** Sends an empty batch, unless another batch is in flight. */
   probe(): void {
     this.#isProbeDue = this.#clients.every((client) => client.idle);
   }
@@ -114,7 +113,7 @@ export class Requests extends Archived {
     return this.#pending.delete(id);
   }
 
-  /** Returns the orders that were answered since the last call. */
+  /** Returns the batches that were confirmed since the last call. */
   takeAnswered(): readonly AnsweredOrder[] {
     const answered = this.#answered;
     this.#answered = [];

@@ -1,5 +1,5 @@
 /**
- * The users and roles in the replicated state, and whether authentication is enabled. They are few, so all are kept in
+ * The users and roles in the replicated state, and whether authentication is enabled. There are few users and roles, so all are kept in
  * memory.
  */
 import type { ByteReader } from '../../base/bytes.ts';
@@ -60,7 +60,8 @@ export class AuthTable extends Archived {
     let rights = this.#rightsCache.get(name);
     if (rights === undefined) {
       const permissions = user.roles.flatMap((role) => this.#roles.get(role)?.permissions ?? []);
-      // A permission for the empty key grants nothing, because no key is empty. The first release read it as all keys.
+      // A permission for the empty key grants nothing, because no key is empty. The first release treated such a
+      // permission as covering all keys.
       rights = new Rights(user, rules >= 1 ? permissions.filter(({ key }) => key.length > 0) : permissions);
       this.#rightsCache.set(name, rights);
     }

@@ -236,7 +236,7 @@ describe('permissions of a client', () => {
     expect(subject.ann({ type: 'leaseGet', id: LEASE })).toMatchObject({ response: { keys: [] } });
   });
 
-  test('managing users and roles and compacting need root; all users may read their own roles (GHSA-q8m4-xhhv-38mg) (AU8)', () => {
+  test('user and role management and compaction need root; users may read their own roles (GHSA-q8m4-xhhv-38mg) (AU8)', () => {
     const forbidden: AuthRequest['command'][] = [
       { do: 'disable' },
       { do: 'status' },

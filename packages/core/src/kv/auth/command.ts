@@ -78,7 +78,7 @@ const FIELDS: Readonly<Record<Field, Codec<unknown>>> = {
 
 export function writeCommand(writer: ByteWriter, command: AuthCommand): void {
   const number = COMMANDS.findIndex(([name]) => name === command.do);
-  const [, ...fields] = defined(COMMANDS[number], 'every command has a number');
+  const [, ...fields] = defined(COMMANDS[number], 'every command has a tag');
   writer.u8(number);
   const values = command as Readonly<Partial<Record<Field, unknown>>>;
   for (const field of fields) FIELDS[field].encode(writer, values[field]);
@@ -90,7 +90,7 @@ export function readCommand(reader: ByteReader): AuthCommand {
   if (definition === undefined)
     throw new PolderError(
       'MalformedBytes',
-      'A command about users is unknown. Another version of Polder may have written it.',
+      'Unknown auth command. Another version of Polder may have written it.',
     );
   const [name, ...fields] = definition;
   return Object.fromEntries([

@@ -23,8 +23,8 @@ export class KnownUsers {
   }
 
   /**
-   * Returns why the request would be rejected, or null if it is allowed. Nothing is executed, so it can use the newest
-   * rules version.
+   * Returns why the request would be rejected, or null if it is allowed. The check uses the newest rules version, which
+   * is safe because nothing is executed.
    */
   refusal(caller: Caller, request: OwnRequest): KvErrorCode | null {
     return checkPermission({ auth: this.auth, leases: this.#leases, rules: KV_RULES }, caller, request);

@@ -6,7 +6,7 @@ import type { KvRequest, OwnRequest, RequestOp, TxnRequest } from '../request.ts
 import { KvStateMachine } from '../state-machine.ts';
 import type { AuthCommand } from './command.ts';
 
-/** Key `i` stands for the interval from it up to key `i + 1`. The last key serves only as a range end. */
+/** Index `i` stands for the interval from key `i` up to key `i + 1`. The last key serves only as a range end. */
 const KEYS = ['a', 'b', 'c', 'd'];
 const INDEXES = [0, 1, 2];
 const ACCESS = [null, 'read', 'write', 'readWrite'] as const;

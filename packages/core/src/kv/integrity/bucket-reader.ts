@@ -51,7 +51,7 @@ export class BucketReader {
     return count;
   }
 
-  /** Returns the key after the first `keys` keys of the range, or null if it has fewer. */
+  /** Returns the key after the first `keyCount` keys of the range, or null if it has fewer. */
   skip(range: KeyRange, keys: number): Uint8Array | null {
     let remaining = keys;
     let next: Uint8Array | null = null;

@@ -1,6 +1,6 @@
 /**
- * Adds checksums to what an engine writes, and verifies them in what it reads. A watermark in the record says which entries have
- * one, so an entry's own bytes never decide whether it is verified:
+ * Adds checksums to what an engine writes, and verifies them on reads. A watermark in the record says which entries have
+ * a checksum, so an entry's own bytes never decide whether it is verified:
  *
  *   none ── the store is empty, or a backfill begins ──► partial ── each transaction moves the watermark ──► complete
  */
@@ -64,7 +64,8 @@ export class ChecksummedEngine {
   #plannedWatermark: Watermark;
   #plannedBytes = 0;
   /**
-   * The record of the transaction in progress, which is final once the engine has read it, or null if there is none.
+   * The record of the transaction in progress, or null if there is no such transaction. The record is final once the
+   * engine has read it.
    */
   #pendingRecord: Uint8Array | null = null;
   #hasVerifiedRecord = false;
@@ -138,7 +139,10 @@ export class ChecksummedEngine {
     return this.#scrub.step(maxBytes);
   }
 
-  /** Reads about `maxBytes` for the indexes that are not complete. Returns whether there is more to read. Throws `CorruptStore`. */
+  /**
+   * Continues building the incomplete indexes, reading about `maxBytes`. Returns whether there is more to read. Throws
+   * `CorruptStore`.
+   */
   buildIndexes(maxBytes: number): boolean {
     let remainingBytes = maxBytes;
     const { trees, mutableTrees } = this.#options;
@@ -323,7 +327,7 @@ export class ChecksummedEngine {
     }
   }
 
-  /** Adopts the record of the last transaction. Returns a description of the damage, or null if it is intact. */
+  /** Adopts the record of the last transaction. Returns a description of the damage, or null if the record is intact. */
   #readRecord(record: Uint8Array | null): string | null {
     const { trees, claimsChecksums } = this.#options;
     if (record === null || !(hasTrailer(record) || claimsChecksums(record))) {

@@ -85,7 +85,7 @@ export class EntryIndex {
     this.#pending.push([hash, change]);
   }
 
-  /** `before` reads the tree without the transaction's changes. It is null if the transaction failed. */
+  /** `readOldBucket` reads the tree without the transaction's changes. It is null if the transaction failed. */
   onSettled(before: BucketSource | null): void {
     const buildTally = this.#buildTally;
     const changes =

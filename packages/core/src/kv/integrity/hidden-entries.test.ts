@@ -204,7 +204,7 @@ it('a durable machine has indexed a small store before its first read (I9)', () 
   expect(machine.damage).toEqual(corruptError);
 });
 
-it('the table of checksums behaves like a list of pairs, also when hashes collide', () => {
+it('the checksum table behaves like a list of pairs, even when hashes collide', () => {
   const step = fc.tuple(fc.boolean(), fc.constantFrom(1, 3), fc.integer({ min: -4, max: 4 }), fc.nat(2));
   fc.assert(
     fc.property(fc.array(step, { maxLength: 200, size: 'max' }), (steps) => {

@@ -12,10 +12,11 @@ import { type EntryChange, updateDigest } from './tally.ts';
 const TARGET_BUCKET_BYTES = 32 * 1024;
 /** A bucket is split when it exceeds this multiple of the target key count. Splitting reads its entries once. */
 const MAX_GROWTH = 3;
-/** A bucket with fewer keys than this is merged into the previous bucket, if that has room. */
+/** A bucket with fewer keys than this is merged into the previous bucket, if there is room. */
 const MIN_KEYS = 4;
 
 export interface Bucket extends KeyRange {
+  /** Number of keys in the bucket. */
   readonly keys: number;
   readonly digest: number;
 }

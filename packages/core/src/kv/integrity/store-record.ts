@@ -1,9 +1,9 @@
 /**
- * The engine's record from version 4 of the rules on:
+ * The engine's record in rules version 4 and later:
  *
  *   state record · watermark · number of keys and digest (4) per tree · length of the state record (4) · CRC-32C of all that (4) · magic (8)
  *
- * The state record comes first and names its rules, so older programs reject it with `UnsupportedRules`. Both the rules at the
+ * The state record comes first and gives its rules version, so older programs reject it with `UnsupportedRules`. Both the version at the
  * start and the magic at the end announce the checksum, so damage to one of them cannot make the record look like the older format.
  */
 import { ByteReader, ByteWriter, EMPTY_BYTES, equalBytes, utf8 } from '../../base/bytes.ts';

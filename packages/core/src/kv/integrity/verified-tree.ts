@@ -59,7 +59,8 @@ export class VerifiedTree implements Tree {
   readonly #context: TreeContext;
   readonly #verifiesGaps: boolean;
   /**
-   * The last verified gap, cached because new keys are often adjacent. It stays empty, because the tree is immutable.
+   * The last verified gap, cached because new keys are often adjacent. No key can appear in the gap, because the tree
+   * is immutable.
    */
   #gap: Gap | null = null;
   /** The tally of consecutive scans that started at the first key. */
@@ -102,8 +103,8 @@ export class VerifiedTree implements Tree {
   }
 
   /**
-   * A referenced tree skips verification here: a wrong result only leaves an unused value, or a dangling reference that
-   * `get` detects.
+   * Verification is skipped if `isReferenced` is set: a wrong result then only leaves an unused value, or a dangling
+   * reference that `get` detects.
    */
   has(key: Uint8Array): boolean {
     if (this.#verifiesGaps && !this.#context.isReferenced) return this.get(key) !== undefined;

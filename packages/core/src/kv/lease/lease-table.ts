@@ -81,7 +81,7 @@ export class LeaseTable {
     return keys;
   }
 
-  /** Returns up to `maxCount` leases after `last`, or from the first one if that is null. */
+  /** Returns up to `maxCount` leases after `last`. If `last` is null, starts at the first lease. */
   allAfter(last: LeaseId | null, maxCount: number): Lease[] {
     const leases: Lease[] = [];
     const from = last === null ? EMPTY_BYTES : successor(leaseIdBytes(last));
