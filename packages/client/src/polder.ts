@@ -1,6 +1,4 @@
-/**
- * A client for Polder's own HTTP API, which it serves in addition to etcd's: registers, membership changes and status.
- */
+/** A client for the HTTP API that Polder serves in addition to etcd's: registers, membership changes and status. */
 import { request as requestTls } from 'node:https';
 import { Readable } from 'node:stream';
 import type { TLSSocket } from 'node:tls';
@@ -33,6 +31,7 @@ export interface HttpRequest {
   readonly asUser?: boolean;
 }
 
+/** The error with which a member rejected a request. */
 export interface Refusal {
   /** Polder's error code, such as `NoMajority`. */
   readonly code: string;
@@ -44,6 +43,7 @@ export type RegisterOperation = 'read' | 'write' | 'siblings';
 
 export interface RegisterAnswer {
   readonly level: string;
+  /** The ids of the members that the request reached. */
   readonly reached: readonly number[];
   readonly stalenessMs: number | null;
   readonly tag: string | null;
@@ -52,7 +52,7 @@ export interface RegisterAnswer {
   readonly valueBase64?: string;
   /** The concurrent values of a multi-value register, newest first. */
   readonly siblings?: readonly Pick<RegisterAnswer, 'value' | 'valueBase64'>[];
-  /** The causal context of a siblings read. Pass it to the write that replaces them. */
+  /** The causal context of a siblings read. Pass it to the write that replaces those siblings. */
   readonly context?: string;
   /** If the register is missing, whether the key-value store has a key of that name. */
   readonly isInStore?: boolean;
@@ -81,7 +81,7 @@ export class PolderMember {
     return { type: 'refused', refusal: (body as { error: Refusal }).error };
   }
 
-  /** Resolves with the number of the changed member, or of the new leader. Throws like `askRegisters`. */
+  /** Resolves with the id of the changed member, or of the new leader. Throws like `askRegisters`. */
   async changeMembership(request: MembershipRequest, timeoutMs: number): Promise<Reply<number>> {
     const { ok, body } = await this.#post(MEMBERSHIP_PATH, { request, timeoutMs }, timeoutMs);
     const { member, error } = body as { member?: number; error?: Partial<Refusal> };

@@ -74,7 +74,7 @@ describe('calls', () => {
     expect(read).toEqual(keys);
   });
 
-  test('a call that needs a single revision is rejected across clusters, with the reason and without effect', async () => {
+  test('a cross-cluster call that needs a single revision is rejected with a reason and has no effect', async () => {
     const store = await partitioned(openClients(0, 1));
     await store.put(`${A}/1`, 'x');
     const calls = [
@@ -97,7 +97,7 @@ describe('calls', () => {
     expect((await store.range({ prefix: '' })).entries.map((entry) => entry.text)).toEqual(['x']);
   });
 
-  test('transactions work within a first segment', async () => {
+  test('transactions work on keys that share their first segment', async () => {
     const store = await partitioned(openClients(0, 1));
     for (const segment of [A, B]) {
       await store.txn([key(`${segment}/1`).isAbsent()], [put(`${segment}/1`, '1')], [get(`${segment}/1`)]);
@@ -186,7 +186,7 @@ test('locks, elections, the registry and queues work on a partitioned store', as
 });
 
 describe('the list of clusters', () => {
-  test('may have any order, even in programs that start for the first time at the same moment', async () => {
+  test('may be in any order, even if programs initialize the placement concurrently', async () => {
     const stores = await Promise.all([partitioned(openClients(0, 1, 2)), partitioned(openClients(2, 1, 0))]);
     for (const name of ['a', 'b', 'c', 'd', 'e']) {
       await stores[0]?.put(name, name);
@@ -213,7 +213,7 @@ describe('the list of clusters', () => {
 describe('an added cluster', () => {
   const names = Array.from({ length: 300 }, (_, index) => `segment-${index}/key`);
 
-  test('gets its share of the keys, with a revision above those of the others', async () => {
+  test('gets its share of the keys, and a higher revision than the existing clusters', async () => {
     const before = await partitioned(openClients(0, 1));
     for (const name of names) await before.put(name, name);
     const lock = await before.lock('x');

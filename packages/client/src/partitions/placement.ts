@@ -16,9 +16,9 @@ export const PARTITION_KEY = 'polder/partition';
 
 interface Partition {
   readonly id: string;
-  /** The id of the first cluster. It is stored on all other clusters. */
+  /** The id of the first cluster. Set only on the other clusters. */
   readonly first?: string;
-  /** The ids of all clusters, in order. It is stored on the first cluster. */
+  /** The ids of all clusters, in order. Set only on the first cluster. */
   readonly clusters?: readonly string[];
   /** During a repartition, the previous number of clusters. It is stored on the first cluster. */
   readonly before?: number;
@@ -105,7 +105,7 @@ async function identifyAll<Store extends BasicStore>(
   return records;
 }
 
-/** Gives the cluster an id if it has none. */
+/** Reads the cluster's placement record, first assigning the cluster an id if it has none. */
 async function identify<Store extends BasicStore>(store: Store): Promise<ClusterRecord<Store>> {
   let readResult = await store.get(PARTITION_KEY);
   if (readResult.entry === null) {
@@ -130,7 +130,7 @@ async function write(
 
 function missingClusterError(): ClientError {
   return misused(
-    'The list lacks a cluster that has some of the keys. They would seem to be missing. List all clusters.',
+    'The list lacks a cluster that has some of the keys. Those keys would appear to be missing. List all clusters.',
   );
 }
 

@@ -8,7 +8,7 @@ import { embeddedStore } from '../transport/in-process/in-process.ts';
 import { partitioned, repartition } from './index.ts';
 import { partitionOf } from './rendezvous-hash.ts';
 
-/** A key that moves to the second cluster when that is added. */
+/** A key that moves once a second cluster is added. */
 const KEY = ['a', 'b', 'c', 'd', 'e', 'f'].find((name) => partitionOf(Buffer.from(name), 2) === 1) ?? '';
 
 let clock: VirtualClock;
@@ -51,7 +51,7 @@ test('a key that is written between its copy and its deletion is moved again', a
   expect(await storedValues()).toEqual([undefined, 'new']);
 });
 
-test('a duplicate of a copy that arrives after the move does not overwrite a newer value', async () => {
+test('a duplicate copy request that arrives after the move does not overwrite a newer value', async () => {
   const duplicates: (() => Promise<unknown>)[] = [];
   await repartitionWith((resendCopy) => duplicates.push(resendCopy));
   await target.put(KEY, 'new');

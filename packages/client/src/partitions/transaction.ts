@@ -11,8 +11,8 @@ import {
 import type { Bytes, Entry, Span, Transaction } from '../store/types.ts';
 
 /**
- * Finds a transaction's cluster by running the program's function up to its first operation. The function must be safe
- * to rerun anyway, because conflicts rerun it.
+ * Finds a transaction's cluster by running the transaction callback up to its first operation. The callback must be
+ * safe to rerun anyway, because it is retried on conflict.
  */
 export class RoutingProbe implements Transaction {
   /** The keys of the first operation, or null if there was none yet. */

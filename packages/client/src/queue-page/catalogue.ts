@@ -36,7 +36,7 @@ export class Catalogue {
   #knownNames: readonly string[] = [];
   #counting: Promise<readonly CountedQueue[]> | null = null;
 
-  /** `call` is the name of the public function, for error messages. */
+  /** `functionName` names the public function in error messages. */
   constructor(call: string, store: BasicStore, selected: readonly string[] | undefined) {
     if (typeof store?.range !== 'function')
       throw misused(`${call} needs a store. Pass the result of \`await connect(…)\`.`);
@@ -139,7 +139,7 @@ function findUnrelatedFolders(key: string): readonly string[] {
 }
 
 /**
- * Splits a gap at character position `at`, where the names differ. Without the split, the gap's keys would be counted
+ * Splits a gap at character position `position`, where the names differ. Without the split, the gap's keys would be counted
  * again for each queue that sorts before them.
  */
 function split([from, to]: Gap, at: number): Gap[] {

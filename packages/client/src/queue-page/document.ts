@@ -127,14 +127,14 @@ async function update() {
   if (!response.ok) throw new Error(page.querySelector('.lead')?.textContent ?? '');
   for (const part of parts) {
     const { innerHTML } = page.getElementById(part.id);
-    const isRead = part.querySelector('[open]') || (!getSelection().isCollapsed && getSelection().containsNode(part, true));
-    if (isRead || part.innerHTML === innerHTML) continue;
+    const isInUse = part.querySelector('[open]') || (!getSelection().isCollapsed && getSelection().containsNode(part, true));
+    if (isInUse || part.innerHTML === innerHTML) continue;
     const focused = controls(part).indexOf(document.activeElement);
     part.replaceChildren(...page.getElementById(part.id).childNodes);
     controls(part)[focused]?.focus({ preventScroll: true });
   }
 }
-async function again() {
+async function poll() {
   const start = performance.now();
   const stale = document.getElementById('stale');
   try {
@@ -143,12 +143,12 @@ async function again() {
       stale.hidden = true;
     }
   } catch (error) {
-    stale.textContent = 'These figures are old. ' + (error.name === 'Error' ? error.message : 'The server does not answer.');
+    stale.textContent = 'These figures are out of date. ' + (error.name === 'Error' ? error.message : 'The server does not answer.');
     stale.hidden = false;
   }
-  setTimeout(again, Math.min(60000, Math.max(2000, 10 * (performance.now() - start))));
+  setTimeout(poll, Math.min(60000, Math.max(2000, 10 * (performance.now() - start))));
 }
-if (parts.length > 0) setTimeout(again, 2000);
+if (parts.length > 0) setTimeout(poll, 2000);
 `;
 
 const toCspHash = (text: string): string => `'sha256-${createHash('sha256').update(text).digest('base64')}'`;

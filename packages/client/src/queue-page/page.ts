@@ -78,7 +78,7 @@ export function queuePage<Request extends IncomingMessage = IncomingMessage>(
     hosts: () => undefined,
   });
   const { allow, onError = (error) => process.emitWarning(`The queue page has failed: ${String(error)}`) } = options;
-  checkFunction(allow, 'The option allow of queuePage, which decides who gets in,');
+  checkFunction(allow, 'The option allow of queuePage, which authorizes requests,');
   const guard = new Guard(options.hosts);
   const catalogue = new Catalogue('queuePage', store, options.queues);
   const isAllowed = async (request: Request, access: Access): Promise<boolean> =>
@@ -90,7 +90,7 @@ export function queuePage<Request extends IncomingMessage = IncomingMessage>(
     if (rejection !== null) return errorPage(403, rejection);
     if (!(await isAllowed(request, 'look'))) return errorPage(403, 'You may not see this page.');
     if (!isChange && request.method !== 'GET' && request.method !== 'HEAD') {
-      return { ...errorPage(405, 'The page has no such method.'), headers: { allow: 'GET, HEAD, POST' } };
+      return { ...errorPage(405, 'Method not allowed.'), headers: { allow: 'GET, HEAD, POST' } };
     }
     const mayChange = await isAllowed(request, 'change');
     if (isChange && !mayChange) return errorPage(403, 'You may look at the queues, but not change them.');
@@ -101,7 +101,7 @@ export function queuePage<Request extends IncomingMessage = IncomingMessage>(
   return (request, response) => {
     const handleError = (error: unknown): PageResponse => {
       onError(error);
-      return errorPage(500, "The page has failed. The program's log says why.");
+      return errorPage(500, "Internal error. See the application's log for details.");
     };
     void respond(request)
       .catch(handleError)
@@ -138,7 +138,7 @@ async function loadJobs(queue: QueueControl<unknown>, { list, from, job }: Route
     case 'failed': {
       const jobs = await queue.failed({ fromId: from, limit: PAGE_SIZE + 1 });
       const nextId = jobs[PAGE_SIZE]?.id ?? null;
-      // If the failures of one id fill the page, the next page starts after that id.
+      // If failed jobs with the same id fill the whole page, the next page starts after that id.
       return { list, jobs: jobs.slice(0, PAGE_SIZE), nextId: nextId === jobs[0]?.id ? `${nextId}\0` : nextId };
     }
   }
@@ -178,6 +178,6 @@ function errorPage(status: number, text: string): PageResponse {
 function storeErrorPage(error: unknown): PageResponse {
   if (!(error instanceof ClientError)) throw error;
   const advice =
-    error.outcome === 'unknown' ? ' The change may have happened, or a part of it. Look before you press again.' : '';
+    error.outcome === 'unknown' ? ' The change may have been applied, fully or in part. Check before you retry.' : '';
   return errorPage(error.code === 'Misused' ? 400 : 503, `${error.message}${advice}`);
 }

@@ -40,15 +40,15 @@ interface QueueState {
 
 const LABELS = { waiting: 'Waiting', running: 'Running', failed: 'Failed' } as const;
 const OUTCOMES = new Map<string, (jobs: string) => string>([
-  ['retry', () => 'The job waits again, and begins with its first attempt.'],
+  ['retry', () => 'The job was requeued, and its attempt count was reset.'],
   ['discard', () => 'The job is discarded.'],
   ['cancel', () => 'The job is cancelled.'],
   ['retry-all', (jobs) => `Requeued ${jobs}.`],
   ['discard-all', (jobs) => `Discarded ${jobs}.`],
   ['expire', (jobs) => `Discarded ${jobs}.`],
-  ['no-retry', () => 'Nothing changed: the job is no longer among the failed ones.'],
-  ['no-discard', () => 'Nothing changed: the job is no longer among the failed ones.'],
-  ['no-cancel', () => 'The job is not cancelled: it no longer waits. A worker may have claimed it.'],
+  ['no-retry', () => 'Nothing changed: the job is no longer in the failed list.'],
+  ['no-discard', () => 'Nothing changed: the job is no longer in the failed list.'],
+  ['no-cancel', () => 'The job was not cancelled: it is no longer waiting. A worker may have claimed it.'],
   ['no-retry-all', () => 'Nothing changed: no failed job is left.'],
   ['no-discard-all', () => 'Nothing changed: no failed job is left.'],
   ['no-expire', () => 'Nothing changed: no job is known to have failed that long ago.'],
@@ -79,7 +79,7 @@ export function renderOverview(queues: readonly CountedQueue[]): Html {
 <thead><tr>${['Queue', ...Object.values(LABELS), 'Longest wait', 'Workers'].map((label) => html`<th scope="col">${label}</th>`)}</tr></thead>
 <tbody>${queues.map(renderQueueRow)}</tbody>
 </table>`;
-  const empty = html`<p class="lead">This store has no queue. One appears with its first job or worker, if the program uses the same prefix as this page.</p>`;
+  const empty = html`<p class="lead">This store has no queues. A queue appears with its first job or worker, if the program uses the same prefix as this page.</p>`;
   return html`<h1>Queues</h1><div id="queues" data-live>${queues.length === 0 ? empty : table}</div>`;
 }
 
@@ -126,7 +126,7 @@ function renderHealth({ isPaused, workers, readyForMs }: QueueCounts): Html {
   const wait =
     readyForMs === null ? 'No job is ready.' : `The oldest ready job has waited ${formatDuration(readyForMs)}.`;
   if (isPaused) return html`<span class="ask">Paused: workers take no jobs.</span> ${wait}`;
-  if (workers === 0) return html`<span class="${readyForMs !== null && 'ask'}">No worker runs.</span> ${wait}`;
+  if (workers === 0) return html`<span class="${readyForMs !== null && 'ask'}">No workers are running.</span> ${wait}`;
   return html`${pluralize(workers, 'worker')} ${workers === 1 ? 'runs' : 'run'}. ${wait}`;
 }
 
@@ -144,10 +144,10 @@ function renderList(jobs: Jobs, { route, counts, mayChange }: QueueState): Html 
   switch (jobs.list) {
     case 'waiting': {
       const items = jobs.jobs.map((job) => renderWaitingJob(job, mayChange ? route : null));
-      return html`${renderItems(items, 'No job waits.')}${truncationNote}`;
+      return html`${renderItems(items, 'No jobs are waiting.')}${truncationNote}`;
     }
     case 'running':
-      return html`<div id="running" data-live>${renderItems(jobs.jobs.map(renderRunningJob), 'No job runs.')}${truncationNote}</div>`;
+      return html`<div id="running" data-live>${renderItems(jobs.jobs.map(renderRunningJob), 'No jobs are running.')}${truncationNote}</div>`;
     case 'failed': {
       const items = jobs.jobs.map((job) => renderFailedJob(job, mayChange ? route : null));
       const isPaginated = route.from !== '' || jobs.nextId !== null;
@@ -173,9 +173,9 @@ function renderBulkButtons({ queue, list }: Route): Html {
   );
   const discard = renderButton(route, 'discard-all', 'Discard all failed jobs');
   return html`<div class="buttons">
-${renderConfirmation('Retry all', 'Every failed job of this queue runs again, also those on other pages.', retry)}
-${renderConfirmation('Expire', 'Jobs that failed longer ago than you choose are removed for good.', html`${expire}`)}
-${renderConfirmation('Discard all', 'Every failed job of this queue is removed for good, also those on other pages.', discard)}
+${renderConfirmation('Retry all', 'Every failed job of this queue runs again, including those on other pages.', retry)}
+${renderConfirmation('Expire', 'Jobs that failed longer ago than the chosen age are removed permanently.', html`${expire}`)}
+${renderConfirmation('Discard all', 'Every failed job of this queue is removed for good, including those on other pages.', discard)}
 </div>`;
 }
 
@@ -283,7 +283,7 @@ function renderButton(route: Route, name: Button, label: string, input: Readonly
   return html`<form method="post" enctype="text/plain" action="${action}"><button>${label}</button></form>`;
 }
 
-/** Hides buttons whose effect cannot be undone behind a warning. */
+/** Puts the buttons for an irreversible action behind a warning. */
 function renderConfirmation(label: string, warning: string, buttons: Html): Html {
   return html`<details class="sure" name="sure"><summary>${label} …</summary><div><p>${warning}</p>${buttons}</div></details>`;
 }
@@ -317,8 +317,8 @@ function renderTime(ms: number, describe: TimeText, distanceMs = Math.abs(Date.n
 }
 
 /**
- * Renders a past timestamp, which legacy jobs lack. It comes from a worker's clock, so one in the future is shown as
- * now.
+ * Renders a past timestamp, if there is one: legacy jobs have none. The timestamp comes from a worker's clock, so a
+ * time in the future is clamped to now.
  */
 function renderPastTime(ms: number | undefined, describe: TimeText): Html | false {
   return ms !== undefined && renderTime(ms, describe, Math.max(0, Date.now() - ms));

@@ -36,7 +36,10 @@ export class Alarm {
     this.#timer = null;
   }
 
-  /** Waits for the next ring. Only the earliest time is kept, so the loop must schedule later ones again. */
+  /**
+   * Waits for the next ring. The alarm keeps only the earliest requested time, so the loop must request later times
+   * again.
+   */
   wait(): Promise<void> {
     return this.#wakeUp.wait();
   }

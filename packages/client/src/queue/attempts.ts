@@ -64,7 +64,7 @@ export class Attempts<T> {
     crashes > 0 && attempt === this.#maxAttempts - 1;
 
   /**
-   * Whether the claim itself may record the job as started. It may not if jobs get only one attempt: after a worker
+   * Whether the claim itself may record the job as started. That is unsafe if jobs get only one attempt: after a worker
    * crash, the job would be dead-lettered even if it never started (Q3).
    */
   mayRecordStartWithClaim({ isSuspect }: JobEntry): boolean {
@@ -202,7 +202,7 @@ export class Attempts<T> {
       // An async callback is invalid, but its rejection must not crash the process.
       Promise.resolve(customDelay).catch(() => undefined);
       if (customDelay !== undefined)
-        return customDelay === null ? null : milliseconds(customDelay, 'What the option retry of work returns');
+        return customDelay === null ? null : milliseconds(customDelay, 'The return value of the option retry of work');
     } catch (callbackError) {
       warnCallbackFailed('retry of work', callbackError);
     }

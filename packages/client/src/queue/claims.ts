@@ -1,11 +1,11 @@
 /**
- * A claim list holds the entries that a worker tried to claim in one transaction. It never changes. Below its key:
+ * A claim list holds the entries that a worker tried to claim in one transaction. It is immutable. Its subkeys:
  *
  * - `POSITION`: the worker does not hold that job. Another worker was faster, or the job has left the list.
  * - `started/POSITION`: the job has started, if the claim itself did not record that.
  * - `progress/POSITION`: the job's last progress report.
  *
- * A job without a payload is finished. Unless it has a group, it then needs no marker.
+ * A job without a payload is finished. A finished job needs a marker only if it belongs to a group.
  */
 import { type Operation, put } from '../store/operations.ts';
 import type { Entry } from '../store/types.ts';
@@ -94,8 +94,8 @@ export function parseOpenClaims(stored: readonly Entry[]): OpenClaim[] {
 }
 
 /**
- * Requeues a claimed job as `next`. It keeps its group slot. If the job is finished, because the program committed
- * `job.done` or cancelled it, this cleans up its remaining keys instead (Q2).
+ * Requeues a claimed job as `next`. The job keeps its group slot. If the job is already finished, because the program
+ * committed `job.done` or cancelled the job, its remaining keys are deleted instead (Q2).
  */
 export function requeue(
   keys: QueueKeys,

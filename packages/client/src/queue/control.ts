@@ -147,8 +147,8 @@ export class QueueControl<T> implements Omit<Queue<T>, 'add' | 'addAll' | 'work'
   }
 
   /**
-   * Returns the jobs with an id, newest first. It finds at most one legacy job, which must be waiting, because running
-   * ones cannot be changed.
+   * Returns the jobs with this id, newest first. The result includes at most one legacy job, and only if it is waiting,
+   * because running legacy jobs cannot be changed.
    */
   async find(id: string, withClaims: boolean): Promise<FoundJobs> {
     const mayBeLegacy = await this.#hasLegacyWaiting();

@@ -20,7 +20,7 @@ import { takeBatch } from './transactions.ts';
  * transaction.
  */
 const ACK_DELAY_MS = 50;
-/** How often a worker with free slots reads the index while it can claim nothing from it. */
+/** The index polling interval of a worker that has free slots but finds nothing to claim. */
 const POLL_MS = 250;
 /** The byte budget for the acks of one round. The rest of a request is for claims and admissions. */
 const ACKS_BYTES = 400_000;
@@ -180,7 +180,8 @@ export class Dispatcher<T> {
       const claims = await this.#rounds.commit({ acks, started, candidates, isStopping: signal.aborted });
       this.#roundMs += (context.clock.monotonicMs() - startedMs - this.#roundMs) / 4;
       this.#index.remove(candidates);
-      // Jobs that finish within one round trip leave no time to read the next page afterwards, so it is prefetched.
+      // Jobs that finish within one round trip leave no time to read the next index page afterwards, so prefetch the
+      // page.
       const areJobsShort = claims.length > 0 && this.#slots.canRunWithin(claims.length, this.#roundMs);
       const [jobs] = await Promise.all([this.#rounds.load(claims), areJobsShort && this.#refresh(candidates.length)]);
       for (const [index, claim] of claims.entries())

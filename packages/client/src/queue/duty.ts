@@ -21,8 +21,8 @@ export interface WorkerScope {
 }
 
 /**
- * Runs `step` whenever the returned alarm rings. A step resolves with the delay until the next step, or with `again` if
- * it committed something and more work may remain. It is retried after any error.
+ * Runs `step` whenever the returned alarm rings. A step resolves with the delay until the next step, or with `'again'`
+ * if it committed something and more work may remain. A step that throws is retried with backoff.
  */
 export function startDuty(
   { context, registration, signal }: WorkerScope,
@@ -52,8 +52,8 @@ export function startDuty(
 }
 
 /**
- * Calls `onPut` with each put in the span after `revision`, until the scope ends. When puts may have been missed, it is called with
- * null, and the caller must read the span.
+ * Calls `onPut` for each put in the span after `revision`, until the scope ends. If puts may have been missed, `onPut`
+ * receives null, and the caller must reread the span.
  */
 export async function watchPuts(
   { context, keys, signal }: WorkerScope,

@@ -63,7 +63,9 @@ export interface JobEntry {
    * The name of the job's group slot, if it was admitted in the second legacy layout. `turn` is the stored field name.
    */
   readonly turn?: string | undefined;
-  /** `attempt` counts the attempts used so far, and `crashes` those that ended with the loss of the worker. */
+  /**
+   * `attempt` counts the attempts used so far. `crashes` counts the attempts that ended with the loss of the worker.
+   */
   readonly attempt?: number | undefined;
   readonly crashes?: number | undefined;
   /**

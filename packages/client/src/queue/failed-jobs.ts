@@ -55,7 +55,10 @@ export class FailedJobs {
     return changedCount > 0;
   }
 
-  /** Applies the action to the jobs that had failed before the call, oldest first. Resolves with their number. */
+  /**
+   * Applies the action to the jobs that had failed before the call, oldest first. Resolves with the number of jobs
+   * changed.
+   */
   async applyActionToAll(action: Action, options: BulkOptions): Promise<number> {
     const call = `${action}All`;
     checkOptions(call, options, ['signal'], { olderThan: (value, name) => void milliseconds(value as number, name) });
@@ -87,7 +90,7 @@ export class FailedJobs {
     return changedCount;
   }
 
-  /** Returns the dead letters with an id, oldest first. */
+  /** Returns the dead letters with this id, oldest first. */
   async #readAll(id: string): Promise<Entry[]> {
     const name = this.#deadLetterKey(id);
     const { read } = await this.#context.store.txn([], [get(name), get({ prefix: `${name}#` })]);

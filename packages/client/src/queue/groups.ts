@@ -11,10 +11,11 @@ import type { QueueKeys } from './keys.ts';
 import type { SortKeyGenerator } from './sort-keys.ts';
 import { when } from './transactions.ts';
 
-/** The maximum of the option `concurrency` of `add`. */
+/** The maximum value of `add`'s `concurrency` option. */
 export const MAX_GROUP_LIMIT = 100;
 /**
- * Prefixes the slot count. It sorts after digits, so a comparison can tell this format from the second legacy layout's.
+ * The prefix of a stored slot count. It sorts after the digits, so a comparison can distinguish this format from that
+ * of the second legacy layout.
  */
 const SLOTS_PREFIX = 'n';
 
@@ -28,7 +29,7 @@ export interface WakeUp {
 
 /**
  * Legacy workers read the same key as a comma-separated list of slots. The commas make that list look full, so that
- * they admit no jobs concurrently (Q6).
+ * legacy workers admit no jobs concurrently (Q6).
  */
 export function putSlotsInUse(keys: QueueKeys, group: string, count: number): Operation {
   return put(`${keys.slots}${group}`, `${SLOTS_PREFIX}${count}${','.repeat(MAX_GROUP_LIMIT - 1)}`);

@@ -20,7 +20,7 @@ beforeEach(() => {
 });
 afterEach(() => clock.stop());
 
-/** Opens a store. `beforeTxn` runs before each transaction, and gets the total size of its values. */
+/** Opens a store. `beforeTxn` runs before each transaction, and receives the total size of the values to write. */
 function connect(beforeTxn?: (bytes: number) => Promise<void>): Store {
   const member = server.connect();
   const store = embeddedStore(member, { clock: member.clock });
@@ -53,7 +53,7 @@ test.each(['normal', 'high', 'low'] as const)(
   },
 );
 
-test.each([0, 1])('keyed jobs run while worker %i stops and finishes a long job', async (stoppingIndex) => {
+test.each([0, 1])('keyed jobs run while worker %i is draining a long job', async (stoppingIndex) => {
   const queue = connect().queue<string>('a');
   const stop = new AbortController();
   const started: string[] = [];
@@ -61,7 +61,7 @@ test.each([0, 1])('keyed jobs run while worker %i stops and finishes a long job'
   await queue.add('long');
   void stores[stoppingIndex]?.queue('a').work(() => clock.sleep(600 * SECOND), { signal: stop.signal });
   await clock.sleep(SECOND);
-  // The worker with the lowest lease id admits grouped jobs. Repeat, so that it is sometimes the stopping worker.
+  // The worker with the lowest lease id admits grouped jobs. Repeat, so that the stopping worker sometimes has that id.
   for (let round = 0; round < 8; round++) {
     const stopOther = new AbortController();
     void stores[1 - stoppingIndex]
@@ -108,7 +108,7 @@ test('the jobs of a key start in order although the first write is lost', async 
   expect(started).toEqual([1, 2]);
 });
 
-test('addAll skips known ids without one write for each job', async () => {
+test('addAll skips duplicate ids without needing a write per job', async () => {
   let writes = 0;
   const queue = connect(async () => void writes++).queue<number>('a');
   const jobs = Array.from({ length: 300 }, (_, value) => ({ value, id: String(value), key: 'ann' }));
@@ -159,7 +159,7 @@ test('addAll keeps the order of a group when only some of its jobs use replace (
 });
 
 test.each([2, 3, 10, 100])(
-  'addAll batches the jobs of %i alternating keys, also from a slow generator',
+  'addAll batches the jobs of %i alternating keys, even from a slow generator',
   async (keys) => {
     const queue = connect(randomLatency).queue<number>('a');
     async function* jobs() {
@@ -196,8 +196,8 @@ test('the age of a ready job includes its time in the backlog of its group (Q11)
 
 test.each([
   ['an earlier time keeps', 0, 'aabc'],
-  ['a later time gives up', '2h', 'abca'],
-])('rescheduling a job during its backoff: %s its position in its group (Q5)', async (_, after, expected) => {
+  ['a later time forfeits', '2h', 'abca'],
+])('a job that is rescheduled during backoff to %s its position in its group (Q5)', async (_, after, expected) => {
   const queue = connect().queue<string>('a');
   await queue.addAll(['a', 'b', 'c'].map((id) => ({ id, value: id, key: 'ann' })));
   const started: string[] = [];
@@ -229,7 +229,7 @@ test.each([false, true])(
   },
 );
 
-test('a burst of overdue jobs of one key holds up no other due job, and stays in order (Q5, Q8)', async () => {
+test('a burst of overdue jobs with one key stays in order and does not delay other jobs (Q5, Q8)', async () => {
   const queue = connect().queue<string | number>('a');
   await queue.addAll(Array.from({ length: 5_000 }, (_, value) => ({ value, key: 'hot', after: SECOND })));
   await queue.add('other key', { key: 'cold', after: SECOND });
@@ -245,7 +245,7 @@ test('a burst of overdue jobs of one key holds up no other due job, and stays in
   expect(hotValues).toEqual(hotValues.map((_, index) => index));
 });
 
-test('a job whose delay passes before its transaction commits stays behind the earlier ones of its key (Q5)', async () => {
+test('a job that falls due before its transaction commits runs after earlier jobs of its key (Q5)', async () => {
   const store = connect();
   const queue = store.queue<string>('a');
   const started: string[] = [];

@@ -10,15 +10,15 @@
  * - `backlogged/GROUP`: exists while that backlog may have entries. Each add rewrites it, so transactions compare this key, not the range.
  * - `moved/JOB`: the job's sort key, if it is no longer the one in JOB. `errors/JOB`: its last error.
  * - `claims/WORKER/LIST/`: entries that a worker has claimed (`claims.ts`). They must outlive its lease.
- * - `rounds/WORKER`: the sequence number of the worker's last transaction, on its lease.
- * - `permits/PER/LEASE`: the permits of the rate limit with that period.
+ * - `rounds/WORKER`: the sequence number of the worker's last transaction, attached to its lease.
+ * - `permits/PER/LEASE`: the permits of the rate limit whose period is PER.
  *
  * Below `queues/NAME/`, where legacy workers and producers also look:
- * - `workers.v3/WORKER`: a worker's registration, on its lease. Keys below it tell the worker of cancelled jobs.
+ * - `workers.v3/WORKER`: a worker's registration, attached to its lease. Its subkeys notify the worker of cancelled jobs.
  * - `workers/paused`: exists while no job may be claimed.
  * - `turns/GROUP`: the number of the group's slots that are in use (`groups.ts`).
- * - `failed/ID`: a dead-lettered job. `failed/ID#NUMBER`: another one with that id.
- * - `ids/ID` and `adds/NUMBER`: dedup keys of adds, on leases.
+ * - `failed/ID`: a dead-lettered job. `failed/ID#NUMBER`: a further dead letter with the same id.
+ * - `ids/ID` and `adds/NUMBER`: dedup keys for `add`, attached to leases.
  */
 import type { Priority } from '../store/types.ts';
 import { LegacyKeys } from './legacy/format.ts';

@@ -57,7 +57,7 @@ export interface WaitingJob {
 
 export interface RunningJob {
   readonly view: JobView;
-  /** Also notifies the job's worker. */
+  /** This removal also notifies the job's worker. */
   readonly removal: Removal;
 }
 
@@ -66,7 +66,7 @@ export interface FoundJobs {
   readonly running: readonly RunningJob[];
 }
 
-/** Merges the removals of the first `MAX_REMOVED` jobs into one transaction. */
+/** Merges the removals of the first `MAX_REMOVALS_PER_TXN` jobs into one transaction. */
 export function mergeRemovals(jobs: readonly { readonly removal: Removal }[]): Removal {
   const removals = jobs.slice(0, MAX_REMOVED).map(({ removal }) => removal);
   return {

@@ -1,6 +1,6 @@
 /**
- * Tests that need virtual time, unlike the management contract tests: rate limits, and random calls checked against a
- * model.
+ * Management tests that need virtual time and so cannot be contract tests: rate limits, and random calls checked
+ * against a model.
  */
 import { ContractContext } from '@polder/test-support/contracts/world';
 import fc from 'fast-check';

@@ -6,7 +6,7 @@ import { embeddedStore } from '../transport/in-process/in-process.ts';
 
 const QUEUES = 100;
 
-test('the workers of many queues register a few at a time, and one that is still waiting can be stopped', async () => {
+test('workers of many queues register a few at a time, and can be stopped while waiting to register', async () => {
   const clock = new VirtualClock();
   onTestFinished(() => clock.stop());
   const basicStore = embeddedStore(new VirtualServer(clock).connect(), { clock });

@@ -20,8 +20,8 @@ export type LegacyUse = ReadonlySet<string>;
 type Probe = readonly [name: string, which: string | Span];
 
 /**
- * Returns the reads (probes) that decide a job's layout. They check for legacy workers, and for a backlog of the job's
- * group in the second legacy layout and in the current one.
+ * Returns the reads (probes) that decide a job's layout. They check whether legacy workers are registered, and whether
+ * the job's group has a backlog in the second legacy layout or in the current layout.
  */
 export function layoutProbes({ keys, key }: QueuedJob): readonly Probe[] {
   const workers = [keys.legacy.workers, keys.legacy.registrations] as const;
@@ -44,8 +44,8 @@ function isLegacy(job: QueuedJob, legacyUse: LegacyUse): boolean {
 }
 
 /**
- * Returns conditions that guard the choice of layout: they fail if a job that `storeJobs` would store in the current
- * layout must use the second legacy layout instead.
+ * Returns conditions that guard the choice of layout. They fail if any job assigned to the current layout now needs the
+ * second legacy layout.
  */
 export function layoutConditions(jobs: readonly QueuedJob[], legacyUse: LegacyUse): Condition[] {
   const probes = new Map(

@@ -1,7 +1,7 @@
 /**
- * Avoids head-of-line blocking when many delayed jobs become due together (Q8). The scheduler promotes them in due-time
- * order, one small batch per transaction. Reading is much faster than that, so a scan finds the jobs to promote ahead
- * of the rest.
+ * Avoids head-of-line blocking when many delayed jobs become due together (Q8). The scheduler promotes jobs in due-time
+ * order, one small batch per transaction. Reading is much faster than promoting, so a scan picks out the jobs to
+ * promote ahead of the rest.
  */
 import { retryUntilAnswered } from '../recipes/shared/context.ts';
 import type { Entry } from '../store/types.ts';
@@ -13,7 +13,10 @@ import { formatTime } from './sort-keys.ts';
 const PAGE_SIZE = 2_000;
 const MAX_PAGES = 25;
 const MAX_EXPEDITED = 512;
-/** Maximum expedited jobs per priority that need no group slot. Retries and ungrouped jobs count separately. */
+/**
+ * Per priority, the maximum number of expedited jobs that need no group slot. Retries and ungrouped jobs count
+ * separately.
+ */
 const MAX_PER_LANE = 128;
 
 /**

@@ -1,6 +1,6 @@
 /**
- * One worker's client of the queue's rate limit. It reserves permits before it claims, so that no claimed job waits for
- * a permit.
+ * Enforces the queue's rate limit in one worker. The worker reserves permits before it claims jobs, so that no claimed
+ * job waits for a permit.
  */
 
 import { type Reservation, SharedRateLimit } from '../recipes/rate-limit.ts';
@@ -12,12 +12,12 @@ import type { WorkerScope } from './duty.ts';
 const USABLE_MS = 5_000;
 
 /**
- * Number of time slices in `per`. A worker records all permits of one slice under one key, so that a high limit does
- * not need one key per permit.
+ * Number of time slices per rate limit period. A worker records all permits of one slice under one key, so that a high
+ * limit does not need one key per permit.
  */
 const SLICES = 20;
 
-/** The used permits that are recorded under one key. They count against the limit until `per` after the last use. */
+/** The used permits that are recorded under one key. They count against the limit for one period after the last use. */
 interface Slice {
   readonly reservation: Reservation;
   used: number;
@@ -70,8 +70,8 @@ export class JobPermits {
   }
 
   /**
-   * Must be called after the jobs of a claim have started. Their permits count for `per` from now, and unused ones are
-   * returned.
+   * Must be called after the claimed jobs have started. Their permits count against the limit for one period from now.
+   * Unused permits are released.
    */
   settle(used: number): void {
     const reservation = this.#reservation;
@@ -83,7 +83,7 @@ export class JobPermits {
     this.#writeQueue = this.#writeQueue.then(() => this.#record(newSlice));
   }
 
-  /** Records used permits. Never rejects: if a write fails, more permits count than were used, which is safe. */
+  /** Records used permits. Never rejects: a failed write only overcounts the permits in use, which is safe. */
   async #record(newSlice: Slice): Promise<void> {
     const { context } = this.#scope;
     const isOpen = this.#slice !== null && this.#slice.reservation.requestedAt.elapsedMs() < this.#perMs / SLICES;

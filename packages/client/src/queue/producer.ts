@@ -29,7 +29,10 @@ const MAX_SCANNED_ADDS = 1_000;
 const MAX_BATCH_CONDITIONS = 64;
 
 export interface AddRequest extends QueuedJob {
-  /** The dedup key, if the program gave an id. Its value is the job's sort key, which shows which add stored it. */
+  /**
+   * The dedup key, if the caller supplied an id. Its value is the job's sort key, which identifies the `add` call that
+   * wrote the key.
+   */
   readonly idKey: string | null;
 }
 
@@ -118,7 +121,10 @@ export class Producer {
     return true;
   }
 
-  /** Stores the job together with the replacement's operations. Resolves with false if its conditions do not hold. */
+  /**
+   * Stores the job together with the replacement's operations. Resolves with false if the replacement's conditions
+   * fail.
+   */
   async replace(job: AddRequest, replacement: Replacement, signal: AbortSignal): Promise<boolean> {
     return (await this.#commit([job], signal, replacement)) === null;
   }
@@ -172,8 +178,8 @@ export class Producer {
    * Takes the next batch. Jobs that must wait for an earlier job are skipped, so that they do not end the batch early.
    */
   #takeBatch(): readonly PendingAdd[] {
-    // A job is never sent before an earlier job of its group (Q5), and only after earlier jobs with its id have been
-    // committed.
+    // A job is never sent ahead of an earlier job of its group (Q5). It also waits until earlier jobs with the same id
+    // have committed.
     const blockedKeys = new Set([...this.#inFlight].flat().flatMap(({ job }) => [job.idKey, groupKey(job)]));
     const comparedKeys = new Set<string | null>([null]);
     const batch = new Set<PendingAdd>();
@@ -202,8 +208,8 @@ export class Producer {
   async #send(adds: readonly PendingAdd[]): Promise<void> {
     const batch = adds.filter(({ isAbandoned }) => !isAbandoned);
     if (batch.length === 0) return;
-    // Retries stop when the last caller stops waiting. Otherwise, after an outage, they would store jobs that the
-    // program has added again meanwhile.
+    // Stop retrying when the last caller stops waiting. Otherwise, after an outage, the retries would store jobs that
+    // the program has since added again.
     const retryController = new LinkedController(this.#context.closing);
     let callers = batch.length;
     const onAbandoned = (): void => {
@@ -230,8 +236,8 @@ export class Producer {
   }
 
   /**
-   * Resolves with null if all jobs were added. Otherwise none was, and it resolves with the dedup keys that exist.
-   * Retries are idempotent, because a marker key shows whether this transaction already committed (Q1).
+   * Resolves with null if all jobs were added. Otherwise no job was added, and the result holds the dedup keys that
+   * already exist. Retries are idempotent, because a marker key shows whether this transaction already committed (Q1).
    */
   async #commit(
     batch: readonly AddRequest[],

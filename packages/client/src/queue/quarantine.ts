@@ -39,8 +39,8 @@ export function applyQuarantine(
   const quarantinedJob = lanes.find((lane) => lane.length > 0)?.find(({ entry }) => needsQuarantine(entry));
   if (quarantinedJob === undefined || held.some(hasCrashed))
     return { lanes: allowedLanes, retryInMs: Number.POSITIVE_INFINITY };
-  // The worker of rank 0 drains its jobs to make room. The others wait longer, and take over if it cannot claim the
-  // job.
+  // The worker of rank 0 drains its jobs to make room. The other workers wait longer, and take over if rank 0 cannot
+  // claim the job.
   const waitMs = held.length === 0 ? 0 : quarantinedJob.seenMs + (rank === 0 ? 1 : 2) * QUARANTINE_MS - nowMs;
   if (waitMs > 0) return { lanes: rank === 0 ? [] : allowedLanes, retryInMs: waitMs };
   return { ...(hasFreeSlot ? { exclusiveJob: quarantinedJob } : {}), lanes: [], retryInMs: Number.POSITIVE_INFINITY };

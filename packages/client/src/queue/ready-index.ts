@@ -14,12 +14,13 @@ import { extractSortKey, parseTimestamp } from './sort-keys.ts';
 const MIN_PAGE = 16;
 const MAX_PAGE = 512;
 const MAX_LIVE_ENTRIES = 600;
-/** How long a page is used while this worker claims nothing from it. */
+/** How long a page stays cached if this worker claims nothing from it. */
 const PAGE_TTL_MS = 50;
 /**
- * A page starts where its lane (the ready jobs of one priority) began at the last read, but at least this far in the
- * past, because stores are slow to skip tombstones. Requeued jobs and jobs from producers with slow clocks can sort
- * earlier than that, so the whole index is also read periodically, and always before the worker goes idle (Q8).
+ * Stores are slow to skip tombstones, so a read of a lane (the ready jobs of one priority) starts at a floor: the
+ * lane's first entry at the last read, or this many milliseconds ago if that is earlier. Requeued jobs and jobs from
+ * producers with slow clocks can sort below the floor, so the whole index is also read periodically, and always before
+ * the worker goes idle (Q8).
  */
 const FLOOR_MARGIN_MS = 1_000;
 const MIN_FULL_READ_INTERVAL_MS = 500;
@@ -184,7 +185,7 @@ export class ReadyIndex {
 
   #apply(change: Change): void {
     if (change.type === 'put') this.#upsert(change.entry);
-    // A late event must not remove an entry that `insert` added since.
+    // A late event must not remove an entry that `insert` has added in the meantime.
     else if ((this.#candidates.get(change.key)?.revision ?? 0) < change.revision) this.#candidates.delete(change.key);
   }
 }

@@ -37,7 +37,7 @@ export class Registration {
   readonly name: string;
   readonly lease: Lease;
   readonly held: HeldKey;
-  /** This worker's position among the workers that claim jobs. `size` is their count. */
+  /** This worker's position among the `workerCount` workers that claim jobs. */
   rank = 0;
   size = 1;
   readonly #context: RecipeContext;

@@ -15,7 +15,7 @@ test.each([
   { workers: 16, concurrency: 1, jobMs: 10, max: 300 },
   { workers: 16, concurrency: 1, jobMs: 1_000, max: 20 },
 ])(
-  'with $workers workers of $concurrency slots and jobs of $jobMs ms, at most $max overtake a job',
+  '$workers workers, $concurrency slots, $jobMs ms jobs: a job is overtaken at most $max times',
   async ({ workers, concurrency, jobMs, max }) => {
     const clock = new VirtualClock();
     onTestFinished(() => clock.stop());

@@ -196,8 +196,8 @@ export class Rounds {
   }
 
   /**
-   * Resolves with the round's claim list (see `claims.ts`) and its markers, if it created one, or with null if one of
-   * `extraConditions` is false.
+   * Resolves with the round's claim list (see `claims.ts`) and its markers, or with an empty array if the round created
+   * no list. Resolves with null if any of `extraConditions` is false.
    */
   async #send(
     extraConditions: readonly Condition[],

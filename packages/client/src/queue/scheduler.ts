@@ -14,7 +14,10 @@ import { findExpedited, groupToJoin } from './overdue.ts';
 import { extractSortKey, parseDueMs } from './sort-keys.ts';
 import { chunk, isUnchanged, pack } from './transactions.ts';
 
-/** Maximum delayed jobs per transaction. Each is a condition, and nesting needs the rest of the 128 operations. */
+/**
+ * Maximum delayed jobs per transaction. Each job adds a condition, and nested transactions need the rest of the 128
+ * operations.
+ */
 const MAX_DELAYED = 64;
 const MAX_WAKE_UPS = 40;
 /** How far ahead a read looks, which is also an idle scheduler's polling interval. */

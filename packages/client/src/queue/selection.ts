@@ -32,7 +32,7 @@ export interface SelectionContext {
 }
 
 export interface Selection {
-  /** The jobs to claim. The first `demand.free` of them start immediately. */
+  /** The jobs to claim. The first `demand.freeSlots` of them start immediately. */
   readonly chosen: readonly Candidate[];
   /** Time until another candidate becomes eligible. */
   readonly retryInMs: number;

@@ -1,6 +1,6 @@
 import { unlessAborted } from '../recipes/shared/context.ts';
 
-/** Limits how many tasks of this process are in flight. The others start in the order of their calls. */
+/** Limits how many tasks of this process are in flight. Waiting tasks start in FIFO order. */
 export class Semaphore {
   readonly #waiters = new Set<() => void>();
   #free: number;
@@ -9,7 +9,7 @@ export class Semaphore {
     this.#free = permits;
   }
 
-  /** Rejects without running the task if `signal` is aborted while it waits. */
+  /** Rejects without running the task if `signal` is aborted while waiting for a permit. */
   async run<T>(signal: AbortSignal, task: () => Promise<T>): Promise<T> {
     if (this.#free > 0) this.#free--;
     else await this.#wait(signal);

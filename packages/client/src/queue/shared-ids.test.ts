@@ -1,4 +1,4 @@
-/** After `replace`, several jobs can have one id. */
+/** After `replace`, several jobs can share an id. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { withRecipes } from '../recipes/index.ts';
 import type { Queue } from '../store/types.ts';
@@ -69,7 +69,7 @@ test('cancel with `running` removes the running and the waiting jobs of its id',
 test.each([
   [1, 3],
   [3, 1],
-])('jobs of one id that fail together in %i workers with %i slots are all kept (Q1)', async (workers, concurrency) => {
+])('keeps all jobs that share an id and fail together, with %i workers of %i slots (Q1)', async (workers, concurrency) => {
   const failure = Promise.withResolvers<void>();
   let isBroken = true;
   const done: string[] = [];
@@ -93,7 +93,7 @@ test.each([
 test.each([
   ['cancel', () => queue.cancel('doc'), 0],
   ['replace', () => replace('last'), 1],
-])('%s removes more jobs of one id than fit into a transaction', async (_, change, remainingCount) => {
+])('%s works when more jobs share an id than fit into one transaction', async (_, change, remainingCount) => {
   const store = embeddedStore(server.connect(), { clock });
   for (let day = 0; day < 45; day++) {
     // Simulate the expiry of the dedup key.

@@ -13,7 +13,10 @@ export class SharedLease {
   readonly #usedForMs: number;
   #current: { readonly lease: Promise<Lease>; readonly since: Moment; uses: number } | null = null;
 
-  /** A lease is handed out for `usedForMs` after it was granted, so each key lives for at least `ttlMs - usedForMs`. */
+  /**
+   * A lease is handed out for `reuseWindowMs` after it was granted, so each key lives for at least `ttlMs -
+   * reuseWindowMs`.
+   */
   constructor(context: RecipeContext, ttlMs: number, usedForMs: number) {
     this.#context = context;
     this.#ttlMs = ttlMs;

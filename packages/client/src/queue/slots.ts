@@ -1,5 +1,5 @@
 /**
- * A worker's concurrency slots, and the prefetched jobs that wait for one. The slots persist when the worker loses its
+ * A worker's concurrency slots, and the prefetched jobs that wait for a slot. The slots persist when the worker loses its
  * lease and registers again.
  */
 import type { Clock } from '../support/clock.ts';
@@ -31,7 +31,7 @@ const SMOOTHING = 0.2;
 
 interface HeldJob {
   readonly job: ClaimedJob;
-  /** When it was prefetched or started, by the monotonic clock. */
+  /** When the job was prefetched or started, by the monotonic clock. */
   readonly sinceMs: number;
 }
 
@@ -88,7 +88,7 @@ export class Slots<T> {
     return Math.min(...this.#prefetched.map(({ sinceMs }) => sinceMs)) + RELEASE_MS - this.#clock.monotonicMs();
   }
 
-  /** The time until `takeUnrecorded` has something to return. */
+  /** The time until `takeUnrecordedStarts` has something to return. */
   get recordInMs(): number {
     const [oldest] = this.#unrecordedStarts;
     return (oldest?.sinceMs ?? Number.POSITIVE_INFINITY) + RECORD_START_MS - this.#clock.monotonicMs();

@@ -41,7 +41,10 @@ export function chunk<T>(items: readonly T[], size: number): T[][] {
   );
 }
 
-/** Removes and returns the first items whose sizes add up to at most `max`, and at least one. */
+/**
+ * Removes and returns the leading items whose total size is at most `max`. Always takes the first item, even if it is
+ * larger.
+ */
 export function takeBatch<T>(items: T[], getSize: (item: T) => number, max = MAX_BATCH_BYTES): T[] {
   let size = 0;
   const end = items.findIndex((item, index) => {
@@ -71,7 +74,7 @@ export function isUnchanged(name: string, entry: Entry | null | undefined): Cond
   return key(name).unchangedSince({ entry: entry ?? null, revision: 0 });
 }
 
-/** A missing key, and a span without keys, compare as 0. A comparison over a span reads all its keys. */
+/** A missing key or an empty span compares as 0. A comparison over a span reads all its keys. */
 export function compare(
   keyOrSpan: string | Span,
   target: 'version' | 'mod',

@@ -22,7 +22,8 @@ import type { SortKeyGenerator } from './sort-keys.ts';
 
 /**
  * Maximum workers of one store that register concurrently. Starting a worker takes about ten requests. Without a limit,
- * a thousand starting workers cause timeouts and delay the keep-alives, so that they lose their leases and start again.
+ * starting a thousand workers causes timeouts and delays keep-alives, so workers lose their leases and have to start
+ * over.
  */
 const MAX_REGISTERING = 16;
 const semaphoresByStore = new WeakMap<RecipeContext['store'], Semaphore>();
@@ -39,7 +40,7 @@ export class Worker<T> {
   readonly #attempts: Attempts<T>;
   readonly #slots: Slots<T>;
   readonly #ttlMs: number;
-  /** Aborted by the program's signal, by the closing store, and by a failure. */
+  /** Aborted when the caller's signal aborts, the store closes, or the worker fails. */
   readonly #stopController: LinkedController;
   #dispatcher: Dispatcher<T> | null = null;
   #failure: { readonly error: unknown } | null = null;

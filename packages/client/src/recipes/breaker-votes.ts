@@ -10,7 +10,9 @@ import { listAndWatch, type State } from './shared/list-and-watch.ts';
 const CAST_TIMEOUT_MS = 5_000;
 const USAGE = "votes.cast('payments', { observer: 'web-1', sequence: 1, forMs: 5000 })";
 
-/** Shares the votes of a `sharedBreaker` between processes. Each vote is a key whose lease expires with it. */
+/**
+ * Shares the votes of a `sharedBreaker` between processes. Each vote is a key whose lease lasts as long as the vote.
+ */
 export function breakerVotes(context: RecipeContext): BreakerVotes {
   const targetPrefix = (target: string): string => `breakers/${encodeSegment(target, 'The target')}/`;
   const voteKey = (target: string, observer: string): string =>

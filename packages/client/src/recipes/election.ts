@@ -52,9 +52,7 @@ export async function campaign(
   }
 }
 
-/**
- * Runs `work` for one term. Resolves with false if leadership was lost, and then ignores what `work` returned or threw.
- */
+/** Runs `work` for one term. If leadership was lost, resolves with false and ignores what `work` returned or threw. */
 async function serve(term: Ownership, work: (term: Ownership) => unknown, until: AbortSignal): Promise<boolean> {
   try {
     if (!until.aborted) await work(term);

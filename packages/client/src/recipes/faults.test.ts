@@ -99,7 +99,7 @@ describe.each(SEEDS)('with seed %i', (seed) => {
           expect(token).toBeGreaterThan(tokens.get(id) ?? 0);
           tokens.set(id, token);
           await process.clock.sleep(clock.random() * 3_000, signal);
-          if (clock.random() < 0.1) throw new Error('by chance');
+          if (clock.random() < 0.1) throw new Error('random failure');
           // Without `held`, a worker that has lost the job could commit its write too.
           await store.txn([held], [put(`done/${id}/${token}`, ''), done]);
         },

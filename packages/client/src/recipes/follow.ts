@@ -64,8 +64,8 @@ class Services extends Map<string, Entry> {
 }
 
 /**
- * Follows registered services. An outage also expires the leases of healthy services, so none is dropped from the list
- * until all have had time to register again.
+ * Follows registered services. An outage also expires the leases of healthy services, so no service is dropped from the
+ * list until all of them have had time to register again.
  */
 async function* followServices(
   context: RecipeContext & { readonly probe: HealthProbe },

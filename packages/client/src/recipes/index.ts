@@ -23,7 +23,7 @@ import { value } from './value.ts';
 /** The recipes that need no lease, and so also work in browsers. */
 export type BrowserRecipe = keyof ReturnType<typeof browserRecipes>;
 
-/** The recipes that may span several clusters, which a partitioned store implements itself. */
+/** The recipes that may span several clusters. A partitioned store implements these itself. */
 type CrossPartitionRecipe = 'transact' | 'follow';
 /** The recipes that a partitioned store routes to a single cluster. */
 export type RoutedRecipe = Exclude<keyof Store, keyof BasicStore | CrossPartitionRecipe | symbol>;
@@ -100,8 +100,8 @@ export function withBrowserRecipes(
     closing.abort(storeClosed());
     await store.close();
   };
-  // Commit markers (keys that make a transaction idempotent) need a lease. Request one here, to throw the error that
-  // explains why browsers have no leases.
+  // Commit markers (keys that make a transaction idempotent) need a lease. Requesting a lease here throws the error
+  // that explains why browsers have no leases.
   const rejectCommit = async (): Promise<null> => {
     await store.lease({ ttl: '1s' });
     return null;

@@ -12,7 +12,10 @@ import { grantLease, revokeInBackground } from './shared/leases.ts';
 import { waitForChange } from './shared/list-and-watch.ts';
 import { isDirectChild } from './shared/waiter.ts';
 
-/** How long a permit counts beyond `per`, because some time passes between its reservation and its use. */
+/**
+ * How long a permit counts against the limit beyond the window `per`, to cover the time between its reservation and its
+ * use.
+ */
 const MARGIN_MS = 1_000;
 
 /**
@@ -41,9 +44,7 @@ export interface Reservation {
 
 export class SharedRateLimit implements RateLimit {
   readonly #context: RecipeContext;
-  /**
-   * The limit's key prefix. The permits are the keys directly below it; deeper keys belong to limits with longer names.
-   */
+  /** The limit's key prefix. The permits are its direct children. Deeper keys belong to limits with nested names. */
   readonly #name: string;
   readonly #prefix: string;
   readonly #limit: number;
@@ -131,9 +132,9 @@ export class SharedRateLimit implements RateLimit {
   }
 
   /**
-   * Writes the permits and counts all permits in the same transaction. Comparing the range instead would conflict
-   * whenever a limit with a longer name is busy. Resolves with null if another process won the race, or the response
-   * came too late.
+   * Writes the permits and counts all permits in the same transaction. A compare-and-swap on the range would conflict
+   * with writes by any limit whose name is nested under this one. Resolves with null if another process won the race,
+   * or the response came too late.
    */
   async #tryReserve(permits: number, signal: AbortSignal): Promise<Reservation | null> {
     const requestedAt = new Moment(this.#context.clock);
@@ -143,7 +144,7 @@ export class SharedRateLimit implements RateLimit {
     try {
       const { read } = await this.#context.store.txn([], [permit, get({ prefix: this.#prefix })], [], { signal });
       const isAllowed = this.#countPermits(read.flatMap(({ entries }) => entries)) <= this.#limit;
-      // After the margin, a permit would expire less than `per` after its use.
+      // If the margin has passed, the permit would expire less than a full window after its use.
       if (isAllowed && requestedAt.elapsedMs() <= this.#marginMs) return { count: permits, key, lease, requestedAt };
     } catch (error) {
       // The lease may have expired before the permit was written.

@@ -74,7 +74,10 @@ class ServiceRegistration implements Registration {
     return new ClientError('Timeout', 'notApplied', `No member responded in time, so ${this.#key} was not registered.`);
   }
 
-  /** Writes the entry. If an earlier process with the same id left one, first waits for it to expire. */
+  /**
+   * Writes the entry. If an earlier process with the same id left an entry behind, first waits for that entry to
+   * expire.
+   */
   async start(signal: AbortSignal): Promise<void> {
     for (let conflict = await this.#write(signal); conflict !== null; conflict = await this.#write(signal)) {
       this.#isTaken = true;
@@ -97,7 +100,7 @@ class ServiceRegistration implements Registration {
     const write = new Promise<void>((resolve, reject) => this.#pendingUpdates.push({ resolve, reject }));
     this.#wakeUp.notify();
     const timeoutError = (): ClientError => {
-      const message = `No member responded in time. ${this.#key} gets the new value as soon as one does.`;
+      const message = `No member responded in time. ${this.#key} gets the new value as soon as a member responds.`;
       return new ClientError('Timeout', 'unknown', message);
     };
     await withDeadline(this.#context, { timeoutMs: UPDATE_TIMEOUT_MS, timeoutError }, (signal) =>

@@ -88,7 +88,7 @@ describe('a transaction', () => {
     expect((await store.get('count')).entry?.text).toBe('11');
   });
 
-  test('a `once` transaction reports a rejected commit, and the next one reuses its commit marker', async () => {
+  test('a `once` transaction reports a rejected commit, and the next transaction reuses the marker', async () => {
     await store.transact(async (transaction) => transaction.put('a', '1'), { once: true });
     connection.chooseFault = ({ type }) => (type === 'txn' ? 'refused' : 'none');
     const error = await failureOf(store.transact(async (transaction) => transaction.put('a', '2'), { once: true }));
@@ -148,7 +148,7 @@ describe('a rate limit', () => {
     expect(await Promise.all([failureOf(limit.take()), failureOf(limit.take())])).toEqual([DENIED, DENIED]);
   });
 
-  test('a rate limit serves a call that begins just after the only other one timed out', async () => {
+  test('a rate limit serves a call that begins just after the last waiter timed out', async () => {
     const limit = store.rateLimit('a', { limit: 1, per: '10s' });
     await limit.take();
     connection.maxLatencyMs = 100;

@@ -89,7 +89,7 @@ test.each([
   expect(clock.monotonicMs()).toBeLessThan(10 * SECOND);
 });
 
-test('work that still runs when the store closes keeps its lease, so that its successor does not overlap with it', async () => {
+test('work that is still running at close keeps its lease, so that no successor overlaps with it', async () => {
   const [firstClient, secondClient] = openClients(2) as [
     ReturnType<typeof openClients>[0],
     ReturnType<typeof openClients>[0],
@@ -227,9 +227,9 @@ test('an idle worker stops immediately, even if no member responds', async () =>
 });
 
 test.each([
-  ['its signal', (stop: AbortController) => stop.abort()],
-  ['the end of its store', (_: AbortController, store: Store) => void store.close()],
-])('a worker starts no job after %s, and releases it to others', async (_, end) => {
+  ['its signal aborts', (stop: AbortController) => stop.abort()],
+  ['its store closes', (_: AbortController, store: Store) => void store.close()],
+])('when %s, a worker leaves the unstarted job to other workers', async (_, end) => {
   const [firstClient, secondClient] = openClients(2) as [
     ReturnType<typeof openClients>[0],
     ReturnType<typeof openClients>[0],
@@ -395,7 +395,7 @@ test('a failed job is retried with exponential backoff: 1 s, 2 s, 4 s …', asyn
 
 test.each([
   ['with workers, even if leader changes extend leases', true],
-  ['without workers until then', false],
+  ['even if no worker runs until it is due', false],
 ])('a job delayed by an hour starts on time: %s', async (_, hasWorkers) => {
   const [firstClient, secondClient] = openClients(2) as [
     ReturnType<typeof openClients>[0],
@@ -503,7 +503,7 @@ test('a failed scheduled run is retried after 1 s, 2 s, 4 s …, and then return
   const [{ store }] = openClients(1) as [ReturnType<typeof openClients>[0]];
   const runs: number[] = [];
   const fail = (): void => {
-    if (runs.push(clock.monotonicMs()) <= 4) throw new Error('away');
+    if (runs.push(clock.monotonicMs()) <= 4) throw new Error('unavailable');
   };
   void store.schedule('report', fail, { every: '1h', onError: () => undefined });
   await clock.sleep(1.5 * HOUR);

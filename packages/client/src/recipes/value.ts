@@ -38,7 +38,7 @@ class WatchedValue<T> implements Value<T> {
   #revision = 0;
   /** Revision of the last invalid value, which is reported only once. */
   #invalidRevision = 0;
-  /** Revision of the store up to which changes are known. */
+  /** The latest store revision whose changes have been applied. */
   #seenRevision = 0;
   #hasChanged = false;
   #termination: { readonly error?: unknown } | null = null;

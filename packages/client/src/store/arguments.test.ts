@@ -5,7 +5,7 @@ import { del, inProcess, key, put } from '../index.ts';
 import { copy } from '../migration/index.ts';
 import { partitioned } from '../partitions/index.ts';
 
-/** Casts an invalid argument, as an untyped program could pass it. */
+/** Casts an invalid argument, to simulate an untyped caller. */
 const invalid = (value?: unknown) => value as never;
 
 const member = await startMember();
@@ -21,25 +21,25 @@ afterAll(async () => {
 });
 
 const calls: [problem: string, call: () => unknown][] = [
-  ['and is a promise. Usage: inProcess(await startMember())', () => inProcess(invalid(Promise.resolve(member)))],
+  ['but is a promise. Usage: inProcess(await startMember())', () => inProcess(invalid(Promise.resolve(member)))],
   ['inProcess has no option "prefx"', () => inProcess(member, invalid({ prefx: 'a/' }))],
-  ["and is an object. Usage: put('key', JSON.stringify(value))", () => store.put('a', invalid({}))],
-  ['{ prefix } or { from, to }, and is missing. Usage:', () => store.range(invalid())],
-  ['{ prefix } or { from, to }, and is an object', () => del(invalid({ key: 'a' }))],
+  ["but is an object. Usage: put('key', JSON.stringify(value))", () => store.put('a', invalid({}))],
+  ['{ prefix } or { from, to }, but is missing. Usage:', () => store.range(invalid())],
+  ['{ prefix } or { from, to }, but is an object', () => del(invalid({ key: 'a' }))],
   ['The option lease of put must be a lease', () => put('a', '1', { lease: invalid(5n) })],
   ['must be the whole result of get', () => key('a').unchangedSince(invalid(entry))],
   ['The first argument of txn must be an array of conditions', () => store.txn(invalid(key('a').exists()), [])],
   ['Each element of the first argument of txn must be a condition', () => store.txn([invalid(key('a'))], [])],
-  ['The second argument of txn must be an array of operations, and is missing', () => store.txn([], invalid())],
-  ['must be an operation, and is a promise', () => store.txn([], [invalid(Promise.resolve())])],
+  ['The second argument of txn must be an array of operations, but is missing', () => store.txn([], invalid())],
+  ['must be an operation, but is a promise', () => store.txn([], [invalid(Promise.resolve())])],
   ['Usage: t.include(lock.held)', () => store.transact(async (t) => t.include(invalid()))],
   ['The options of lease are missing. Pass an object such as { ttl', () => store.lease(invalid())],
-  ['A lock needs a name, which is missing', () => store.lock(invalid())],
-  ['A job needs a name, which is a number', () => queue.retry(invalid(7))],
-  ['Each job must be an object with the field value, and is a number', () => queue.addAll(invalid([1, 2]))],
+  ['A lock needs a name, but the argument is missing', () => store.lock(invalid())],
+  ['A job needs a name, but the argument is a number', () => queue.retry(invalid(7))],
+  ['Each job must be an object with the field value, but is a number', () => queue.addAll(invalid([1, 2]))],
   ['The first argument of addAll must be an iterable', () => queue.addAll(invalid({ value: 1 }))],
   ['The second argument of watch is missing', () => store.breakerVotes().watch('payments', invalid())],
-  ['The list of backends must be iterable, and is missing', () => balancer(invalid())],
+  ['The list of backends must be iterable, but is missing', () => balancer(invalid())],
   ['The address of a backend must be a string', () => balancer([invalid({ address: 'backend:1' })])],
   ['balancer has no option "timeoutMs"', () => balancer([], invalid({ timeoutMs: 5 }))],
   ['The first argument of fetch must be a path', () => api.fetch(invalid())],

@@ -86,8 +86,8 @@ export interface Transport {
     options: NonNullable<Parameters<BasicStore['watch']>[1]> & { readonly prefixBytes: number },
   ): AsyncIterable<Change>;
   /**
-   * Grants a lease whose TTL counts from the request, not from the response. Closing the transport loses the lease, but
-   * does not revoke it.
+   * Grants a lease whose TTL counts from the request, not from the response. Closing the transport marks the lease as
+   * lost, but does not revoke it.
    */
   lease(options: LeaseOptions): Promise<Lease>;
   close(): void;

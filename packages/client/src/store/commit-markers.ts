@@ -3,7 +3,7 @@
  *
  * The transaction also writes a random id to a marker key, on the condition that the marker is unchanged since the
  * previous transaction. After a lost response, the client tries to overwrite the marker. Either that succeeds, which
- * permanently fences off the transaction, or the marker shows whether it committed. Reading the marker would not be
+ * permanently fences off the transaction, or the marker shows whether the transaction committed. Reading the marker would not be
  * enough, because the transaction may still be in flight.
  *
  * Markers are attached to a lease, so they disappear with their client.
@@ -21,9 +21,9 @@ const FENCED = 'never';
 interface Marker {
   readonly name: string;
   readonly lease: Lease;
-  /** Revision of its last change, or 0 before the first. */
+  /** Revision of the marker's last write, or 0 if it was never written. */
   revision: number;
-  /** Whether a transaction with an unknown outcome may still change it. */
+  /** Whether a transaction with an unknown outcome may still change the marker. */
   isInDoubt: boolean;
 }
 

@@ -4,7 +4,6 @@ import { afterPrefix, bytes, type KeySpan } from './operations.ts';
 /** etcd reads a single zero byte as "unbounded" at the end of a range. It is also the smallest key. */
 const ZERO = new Uint8Array([0]);
 const NO_BYTES = new Uint8Array(0);
-/** An empty range. */
 const EMPTY_RANGE: KeyRange = { key: new Uint8Array([1]), rangeEnd: new Uint8Array([1]) };
 
 /** An empty `rangeEnd` selects only `key`. */

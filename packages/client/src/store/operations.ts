@@ -62,7 +62,9 @@ export type Step = Operation &
         readonly key: Uint8Array;
         readonly value: Uint8Array;
         readonly lease: bigint;
-        /** Called when `transact` may have failed because the lease is lost. It then runs again, with another lease. */
+        /**
+         * Called when a commit may have failed because the lease was lost. `transact` then retries with another lease.
+         */
         readonly onLeaseLost?: () => void;
       }
     | { readonly type: 'get'; readonly span: KeySpan; readonly limits?: ReadLimits }
@@ -73,8 +75,7 @@ export type Step = Operation &
         readonly success: readonly Operation[];
         readonly failure: readonly Operation[];
         /**
-         * `transact` buffers its writes by key, and buffers this nested transaction under this key. Required inside
-         * `transact`.
+         * The key under which `transact` buffers this nested transaction among its writes. Required inside `transact`.
          */
         readonly key?: Uint8Array;
       }

@@ -108,6 +108,7 @@ export interface Job<T> {
   /** A fencing token: higher than that of every earlier attempt. */
   readonly token: number;
   readonly signal: AbortSignal;
+  /** A condition that fences a transaction: it fails once this attempt has lost the job. */
   readonly held: Condition;
   /** An operation that acks the job atomically with the other writes of a transaction. */
   readonly done: Operation;
@@ -174,7 +175,10 @@ export interface AddOptions extends RequestOptions, ConcurrencyAlias {
   readonly after?: Duration | undefined;
   /** Replaces the waiting job with this `id`. If none is waiting, the job is added even if the id was used before. */
   readonly replace?: boolean | undefined;
-  /** The transaction that `transact` passes to its function. The job is stored atomically with its other writes. */
+  /**
+   * The transaction that `transact` passes to its callback. The job is stored atomically with the transaction's other
+   * writes.
+   */
   readonly transaction?: Transaction | undefined;
 }
 
@@ -217,7 +221,7 @@ export interface Queue<T> {
   add(value: T, options?: AddOptions): Promise<{ readonly id: string; readonly isNew: boolean }>;
   /**
    * Adds any number of jobs, with backpressure: it reads `jobs` only as fast as the store accepts them. Resolves with
-   * the number of new jobs. After an error, some may have been stored.
+   * the number of new jobs. After an error, some jobs may have been stored.
    */
   addAll(
     jobs: Iterable<NewJob<T>> | AsyncIterable<NewJob<T>>,
@@ -248,7 +252,7 @@ export interface Queue<T> {
   status(): Promise<{ readonly waiting: number; readonly running: number; readonly isPaused: boolean }>;
   /**
    * Lists waiting jobs in the order in which they will start, followed by those that wait for a slot of their group.
-   * `dueMs` is a Unix timestamp, `attempt` the number of attempts so far, and `error` the error of the last one.
+   * `dueMs` is a Unix timestamp, `attempt` the number of attempts so far, and `error` the error of the last attempt.
    * Default `limit`: 100.
    */
   waiting(options?: { readonly limit?: number | undefined }): Promise<
@@ -291,8 +295,8 @@ export interface Queue<T> {
   /** Deletes a dead-lettered job and frees its id. Resolves with false if no such job has failed. */
   discard(id: string): Promise<boolean>;
   /**
-   * Requeues dead-lettered jobs in the order in which they failed, and resolves with their number. After an error, some
-   * may have been requeued.
+   * Requeues dead-lettered jobs in the order in which they failed, and resolves with the number requeued. After an
+   * error, some jobs may already have been requeued.
    */
   retryAll(options?: BulkOptions): Promise<number>;
   /** Like `retryAll`, but deletes the jobs. */
@@ -324,6 +328,7 @@ export interface RateLimit {
 export interface BreakerVote {
   readonly observer: string;
   readonly sequence: number;
+  /** How long the vote remains valid. */
   readonly forMs: number;
 }
 
@@ -404,8 +409,8 @@ export interface BasicStore {
 export interface Store extends BasicStore, AsyncDisposable {
   /**
    * Runs an optimistic transaction: `work` reads from one snapshot, and its writes commit only if nothing that it read
-   * has changed. On a conflict, `work` runs again. With `once`, a lost response is resolved, so that the transaction
-   * commits at most once.
+   * has changed. On a conflict, `work` runs again. With `once`, the client finds out after a lost response whether the
+   * transaction committed, so that it commits at most once.
    */
   transact<T>(
     work: (t: Transaction) => Promise<T>,
@@ -420,9 +425,9 @@ export interface Store extends BasicStore, AsyncDisposable {
     options?: { readonly signal?: AbortSignal | undefined },
   ): AsyncIterable<ReadonlyMap<string, Entry> & { readonly isOld?: boolean }>;
   /**
-   * Acquires a lock, in FIFO order. If the process dies, the lock expires `ttl` after its last keep-alive (default: 10
-   * s). `timeout` limits the wait, and 0 makes it a try-lock. With `holders` above 1 (the default), the lock is a
-   * counting semaphore.
+   * Acquires a lock, in FIFO order. If the process dies, the lock expires `ttl` (default: 10 s) after its last
+   * keep-alive. `timeout` limits the wait, and `timeout: 0` makes the call a try-lock. `holders` defaults to 1, and a
+   * higher value turns the lock into a counting semaphore.
    */
   lock(
     name: string,
@@ -473,8 +478,8 @@ export interface Store extends BasicStore, AsyncDisposable {
   /** Opens a durable job queue. */
   queue<T>(name: string, options?: QueueOptions): Queue<T>;
   /**
-   * Runs `work` on a schedule, in one process at a time. Missed, interrupted or failed runs are made up for by a single
-   * run. `onError` receives the errors of failed runs, and defaults to a process warning.
+   * Runs `work` on a schedule, in one process at a time. A single catch-up run replaces any missed, interrupted or
+   * failed runs. `onError` receives the errors of failed runs, and defaults to a process warning.
    */
   schedule(
     name: string,

@@ -9,7 +9,7 @@ it('doubles the delay up to the maximum, and starts over after a reset', () => {
   expect(backoff.nextDelayMs()).toBe(50);
 });
 
-it('applies the jitter after the maximum, however many retries there were', () => {
+it('applies the jitter after capping the delay, even after thousands of retries', () => {
   const policy = { initialMs: 100, maxMs: 1_000, jitter: [0.75, 1.25] } as const;
   expect([0, 0.5, 1].map((random) => backoffDelayMs(policy, 5_000, random))).toEqual([750, 1_000, 1_250]);
 });

@@ -11,8 +11,8 @@ const SECRET = 'pass/word#1';
 
 it.each([
   ['connect', (url: string) => connect([url], { timeout: 500 })],
-  ['connect with a text as its options', () => connect(['127.0.0.1:1'], `root:${SECRET}` as unknown as object)],
-  ['connect of a web page', (url: string) => connectPage([url], { timeout: 500 })],
+  ['connect with a string as its options', () => connect(['127.0.0.1:1'], `root:${SECRET}` as unknown as object)],
+  ['connect in a browser', (url: string) => connectPage([url], { timeout: 500 })],
   ['EtcdClient', async (url: string) => new EtcdClient([url])],
   ['PolderMember', (url: string) => new PolderMember(url).fetch('/polder/status')],
   ['PolderMember with TLS', (url: string) => new PolderMember(url.replace('http', 'https')).fetch('/polder/status')],

@@ -38,7 +38,10 @@ export class ClientError extends Error {
   declare readonly from?: number;
   /** Set when `connect` fails: the error of each endpoint. */
   declare readonly endpoints?: ReadonlyMap<string, string>;
-  /** With `Timeout`: the call was waiting for a lock or a permit. Circuit breakers do not count that against the store. */
+  /**
+   * Set for `Timeout` if the call was waiting for a lock or a permit. Circuit breakers do not count such a timeout as a
+   * failure of the store.
+   */
   declare readonly isContended?: true;
 
   constructor(code: ErrorCode, outcome: Outcome, message: string, details: ErrorDetails = {}) {
@@ -67,7 +70,7 @@ export function misused(message: string): ClientError {
  * is an example of a correct call.
  */
 export function wrongArgument(name: string, value: unknown, expected: string, usage: string): ClientError {
-  return misused(`${name} must be ${expected}, and is ${typeOf(value)}. Usage: ${usage}`);
+  return misused(`${name} must be ${expected}, but is ${typeOf(value)}. Usage: ${usage}`);
 }
 
 /** Describes the type of a value, with its article. */

@@ -2,7 +2,7 @@ import { getEventListeners } from 'node:events';
 import { expect, it } from 'vitest';
 import { LinkedController } from './linked-controller.ts';
 
-it('adds one listener to a signal, however many controllers follow it, and removes it with the last one', () => {
+it('linked controllers share one listener per signal, which is removed when all are released', () => {
   const { signal } = new AbortController();
   const linked = Array.from({ length: 3 }, () => new LinkedController(signal));
   expect(getEventListeners(signal, 'abort')).toHaveLength(1);

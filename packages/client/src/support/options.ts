@@ -34,7 +34,7 @@ function hasStringFields(allowed: readonly string[]): Check {
   };
 }
 
-/** The checks of shared options. An option has the same meaning in every call. */
+/** The validators of shared options. An option has the same meaning in every call. */
 const OPTIONS = {
   signal: isSignal,
   timeout: isDuration,

@@ -1,4 +1,7 @@
-/** Reports the adds and attempts of jobs to OpenTelemetry, if the program has an SDK. Names follow its conventions for messaging. */
+/**
+ * Reports job adds and attempts to OpenTelemetry, if the program has an SDK. Names follow the semantic conventions for
+ * messaging.
+ */
 import type { Histogram, MeterProvider, Span, SpanKind, SpanStatusCode } from '@opentelemetry/api';
 import type { JobEnd } from '../store/types.ts';
 import { ClientError } from '../support/error.ts';
@@ -49,7 +52,7 @@ export async function inJobSpan(
   const producerContext = trace === undefined ? null : parseTraceparent(trace);
   const span = tracers.getTracer('@polder/client').startSpan(`process ${queue}`, {
     kind: CONSUMER,
-    // A worker runs for days. If jobs were children of the span that started it, they would all share one trace.
+    // A worker runs for days. If jobs were children of the span that started the worker, they would all share one trace.
     root: true,
     attributes: {
       ...messagingAttributes(queue, 'process'),

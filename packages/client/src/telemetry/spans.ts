@@ -1,7 +1,7 @@
 /**
  * Creates an OpenTelemetry span for each call to a cluster. An SDK registers itself under a global symbol that all copies
- * of `@opentelemetry/api` 1.x share. This module reads it there instead of importing the package, so programs without
- * OpenTelemetry load nothing, and bundlers need not find it.
+ * of `@opentelemetry/api` 1.x share. This module reads that global instead of importing the package, so programs without
+ * OpenTelemetry load nothing, and bundlers need not resolve the package.
  */
 import type {
   ContextManager,

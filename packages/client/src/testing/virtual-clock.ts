@@ -18,7 +18,10 @@ export const START_WALL_MS = Date.UTC(2030, 0, 1);
 
 /** A clock with callback timers, which are cheaper than `sleep` with a signal. */
 export interface TimerClock extends Clock {
-  /** Like `setTimeout`, with whole milliseconds and at least one. Returns a function that cancels the timer. */
+  /**
+   * Like `setTimeout`. The delay is truncated to whole milliseconds, with a minimum of 1. Returns a function that
+   * cancels the timer.
+   */
   after(ms: number, wake: () => void): () => void;
 }
 
@@ -63,7 +66,7 @@ export class VirtualClock implements TimerClock {
     return this.#wallMs;
   }
 
-  /** Uniform in [0, 1), by mixing a counter (Steele and others, SplitMix, 2014, at 32 bits). */
+  /** Uniform in [0, 1), by mixing a counter (Steele et al., SplitMix, 2014, at 32 bits). */
   random(): number {
     this.#seed = (this.#seed + 0x9e3779b9) >>> 0;
     let mixed = this.#seed;

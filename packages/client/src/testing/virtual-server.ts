@@ -280,7 +280,7 @@ export class VirtualProcess implements EmbeddedMember {
 }
 
 function injectedError(code: string, outcome: 'notApplied' | 'unknown', extraFields: object = {}): Error {
-  return Object.assign(new Error(`${code}, as the test asked`), { code, outcome, ...extraFields });
+  return Object.assign(new Error(`${code}, injected by the test`), { code, outcome, ...extraFields });
 }
 
 function isAborted(signal: AbortSignal | undefined): boolean {

@@ -10,6 +10,7 @@ export type Kind = (value: unknown, name: string) => string | null;
 /** A validator for each field of `Given`, so that adding a field without a validator fails to compile. */
 export type KindsOf<Given> = { readonly [Name in keyof Given]-?: Kind };
 
+/** Creates a validator from a predicate. `description` names the expected value in the error message. */
 export function kind(isValid: (value: unknown) => boolean, description: string): Kind {
   return (value, name) => (isValid(value) ? null : `${name} must be ${description}, and is ${shown(value)}`);
 }

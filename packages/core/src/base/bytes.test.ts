@@ -43,7 +43,7 @@ test('bytes returned by take() do not change while the next message is written a
     fc.property(fc.nat(200), fc.array(bytes, { maxLength: 20 }), (capacity, messages) => {
       const writer = new ByteWriter(capacity);
       const taken = messages.map((message) => {
-        writer.raw(utf8('given up'));
+        writer.raw(utf8('discarded'));
         writer.clear();
         writer.raw(message);
         expect(writer.length).toBe(message.length);

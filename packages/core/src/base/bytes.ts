@@ -197,14 +197,14 @@ export class ByteWriter {
   }
 }
 
-/** Maximum size of a writer that `encoded` keeps for its next call. */
+/** Maximum size of a writer that `encodeToBytes` keeps for its next call. */
 const MAX_POOLED_BYTES = 64 * 1_024;
 let pooledWriter: ByteWriter | null = null;
 
 /** Returns the bytes that `write` writes. Reuses a writer, which is faster than creating one for each call. */
 export function encoded(write: (writer: ByteWriter) => void): Uint8Array {
   const writer = pooledWriter ?? new ByteWriter(1_024);
-  // If `write` calls `encoded` itself, the inner call gets another writer.
+  // If `write` calls `encodeToBytes` itself, the inner call gets another writer.
   pooledWriter = null;
   writer.clear();
   write(writer);
@@ -216,7 +216,7 @@ export function encoded(write: (writer: ByteWriter) => void): Uint8Array {
 const SLAB_BYTES = 16 * 1_024;
 let slabWriter: ByteWriter | null = null;
 
-/** Like `encoded`, for short-lived bytes. It is faster, because results share memory (see `ByteWriter.take`). */
+/** Like `encodeToBytes`, for short-lived bytes. It is faster, because results share memory (see `ByteWriter.take`). */
 export function encodeShortLived(write: (writer: ByteWriter) => void): Uint8Array {
   const writer = slabWriter ?? new ByteWriter(SLAB_BYTES);
   slabWriter = null;
@@ -310,7 +310,7 @@ export class ByteReader {
     }
   }
 
-  /** Returns null, and reads nothing, if the text is not ASCII or incomplete. */
+  /** Returns null, and reads nothing, if the text is incomplete or not ASCII. */
   #tryAscii(length: number): string | null {
     const from = this.#offset + 1;
     const to = from + length;

@@ -51,7 +51,7 @@ export function crc32c(bytes: Uint8Array, start = 0, end: number = bytes.length,
 }
 
 /**
- * Returns the remainder of the words in `bytes[start, end)` modulo y^209 + y^144 + y^54 + y^39 + y^14 + 1, where y = x^64. That is a
+ * Returns the remainder of the words in `bytes[start, end)` modulo y^209 + y^144 + y^54 + y^39 + y^14 + 1, where y = x^64. The divisor is a
  * multiple of the Castagnoli polynomial, so the remainder has the same checksum, and dividing by it takes five XORs per word and no
  * table. The result is valid until the next call.
  */
@@ -116,7 +116,7 @@ function checksum(at: number, bytes: Uint8Array, start: number, end: number, pre
   return ~crc >>> 0;
 }
 
-/** Looks up four bytes in the four tables that start at offset `at`. */
+/** Looks up four bytes in the four tables that start at `tableOffset`. */
 function lookUpWord(word: number, at: number): number {
   return (
     (tables[at + 768 + (word & 0xff)] as number) ^

@@ -25,7 +25,7 @@ export interface ChartText {
 
 const MAX_NAME_LENGTH = 16;
 
-/** Draws the lanes for a terminal. `columns` holds their widths. An arrow is drawn in the row where it ends. */
+/** Draws the lanes for a terminal. An arrow is drawn in the row where it ends. */
 export function chartText(chart: Chart, columns: readonly number[], strokes: Strokes): ChartText {
   const pad = (text: string, lane: number): string =>
     text + ' '.repeat(Math.max(0, (columns[lane] as number) - Array.from(text).length));

@@ -1,7 +1,7 @@
 /**
  * The data model of a space-time diagram (Lamport 1978, figure 1): events (marks) on lanes, and the links between them.
- * Logs, histories and runs are all converted to it. `chart-drawing.ts` renders it as text or SVG, and the lab renders
- * it on a canvas.
+ * Logs, histories and runs are all converted to this model. `chart-drawing.ts` renders a chart as text or SVG, and the
+ * lab renders it on a canvas.
  */
 
 /** What a mark means, which decides its colour. */
@@ -15,7 +15,7 @@ export interface ChartLane {
 
 /** An event on a lane. A chart's marks are sorted by `x`. */
 export interface ChartMark {
-  /** The event's ID in the source file, which does not depend on the part being drawn. -1 if the mark has no ID. */
+  /** The event's ID in the source file, regardless of which part of the file is drawn, or -1 if the mark has no ID. */
   readonly id: number;
   readonly lane: number;
   readonly x: number;
@@ -103,6 +103,7 @@ export class ChartBuilder {
     this.#arrows.push({ from, to, lane: start.lane, toLane: end.lane, x: start.x, endX: end.x, text, type });
   }
 
+  /** Adds an arrow for a message that was lost. */
   lost(from: number, toLane: number, endX: number, text: string): void {
     const { lane, x } = this.#marks[from] as ChartMark;
     this.#arrows.push({ from, to: -1, lane, toLane, x, endX, text, type: 'lost' });

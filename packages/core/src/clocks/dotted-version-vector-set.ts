@@ -3,8 +3,8 @@
  * for Eventually Consistent Stores", 2014, §6): the concurrent values of a key together with what their writers had
  * seen. For each id the set has the count n and the newest values, whose dots are n, n − 1, … without gaps.
  *
- * An id stands for one incarnation of a member. A member that lost its state needs a new id. Otherwise it would use its
- * dots again, and one of two values with the same dot would disappear (zoo rule G6).
+ * An id stands for one incarnation of a member. A member that lost its state needs a new id. Otherwise it would reuse its
+ * dots, and one of two values with the same dot would disappear (zoo rule G6).
  */
 import { checkArgument, invalidArgument, kind } from '../base/argument-checks.ts';
 import { assert } from '../base/assert.ts';
@@ -60,14 +60,14 @@ export class DottedVersionVectorSet<Value> {
     if (values.length === MAX_SIBLINGS_PER_ID) {
       throw new PolderError(
         'SiblingLimit',
-        `${id} holds ${values.length} concurrent values: read, then write with what was read`,
+        `${id} holds ${values.length} concurrent values: read, then write with the context of that read`,
       );
     }
     const written: Entry<Value> = { id, count: count + 1, values: [value, ...values] };
     return new DottedVersionVectorSet(join(seen.#entries, [written], (_, added) => added));
   }
 
-  /** Merges two replicas. A value is dropped only if one of them has seen it replaced. */
+  /** Merges two replicas. A value is dropped only if one of the replicas knows that it was superseded. */
   sync(other: DottedVersionVectorSet<Value>): DottedVersionVectorSet<Value> {
     checkArgument(SET, other, 'other', 'set.sync(other)');
     return new DottedVersionVectorSet(join(this.#entries, other.#entries, syncEntries));
@@ -130,11 +130,11 @@ export class DottedVersionVectorSet<Value> {
       if (id <= previousId || count === 0 || length > count) {
         throw new PolderError(
           'MalformedClock',
-          'a version set came with ids out of order or more values than dots: do not trust it',
+          'malformed version set: its ids are out of order, or it has more values than dots',
         );
       }
       if (length > MAX_SIBLINGS_PER_ID)
-        throw new PolderError('SiblingLimit', `a set of ${length} values came: it is not read`);
+        throw new PolderError('SiblingLimit', `cannot decode a set with ${length} values for one id: too many siblings`);
       entries.push({ id, count, values: Array.from({ length }, readValue) });
       previousId = id;
     }

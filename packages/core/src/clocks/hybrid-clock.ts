@@ -122,7 +122,7 @@ export function successorOf(time: HybridTime): HybridTime {
   checkArgument(TIME, time, 'time', 'successorOf(reading.time)');
   if (time.logical < MAX_LOGICAL) return { physicalMs: time.physicalMs, logical: time.logical + 1 };
   if (time.physicalMs === MAX_PHYSICAL_MS) {
-    throw new PolderError('ClockOverflow', 'the last of all hybrid times has no successor: refuse what carries it');
+    throw new PolderError('ClockOverflow', 'the maximum hybrid time has no successor: reject the message that carries it');
   }
   return { physicalMs: time.physicalMs + 1, logical: 0 };
 }
@@ -145,7 +145,7 @@ export function packHybridTime(time: HybridTime): bigint {
 export function unpackHybridTime(packed: bigint): HybridTime {
   checkArgument(PACKED, packed, 'packed', 'unpackHybridTime(packHybridTime(time))');
   if (packed < 0n || packed > 0xffff_ffff_ffff_ffffn) {
-    throw new PolderError('MalformedHybridTime', `${packed} is not 64 unsigned bits: ask its sender for a packed time`);
+    throw new PolderError('MalformedHybridTime', `${packed} is not an unsigned 64-bit integer: pass the result of packHybridTime`);
   }
   return { physicalMs: Number(packed >> 16n), logical: Number(packed & 0xffffn) };
 }

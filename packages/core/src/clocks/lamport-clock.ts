@@ -3,7 +3,7 @@ import type { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
 
 /**
- * Lamport's logical clock (CACM 21(7), 1978, IR1 and IR2): if a happened before b, then time(a) < time(b). The reverse
+ * Lamport's logical clock (CACM 21(7), 1978, IR1 and IR2): if a happened before b, then time(a) < time(b). The converse
  * is not true; use a vector clock for that.
  */
 export class LamportClock {
@@ -56,6 +56,6 @@ function checkTime(time: number): number {
 function overflowError(time: number): PolderError {
   return new PolderError(
     'ClockOverflow',
-    `${time} is no Lamport time with a successor: times are integers from 0 to 2^53 − 2; ignore the message`,
+    `${time} is out of range for a Lamport time: times are integers from 0 to 2^53 − 2; ignore the message`,
   );
 }

@@ -2,10 +2,10 @@ import { shown } from '../base/argument-checks.ts';
 import { utf8 } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
 
-/** Maximum length in UTF-8. The limit exists because every message with a clock contains the ids. */
+/** Maximum length of a member id in UTF-8 bytes. Ids are limited because every message with a clock contains them. */
 export const MAX_MEMBER_ID_BYTES = 255;
 
-/** Half of a surrogate pair has no UTF-8 form, so two such ids would become equal when they are encoded. */
+/** A lone surrogate has no UTF-8 form, so distinct ids that contain one could become equal when they are encoded. */
 const LONE_SURROGATE = /\p{Surrogate}/u;
 
 /** Whether the id is valid in a clock: any well-formed string of 1 to 255 bytes, including `__proto__`. */

@@ -6,7 +6,7 @@ import { utf8 } from '../base/bytes.ts';
  */
 export class Membership {
   readonly ids: readonly string[];
-  /** The ids in UTF-8, created at the first use. With them, clocks are read and written without converting text. */
+  /** The ids in UTF-8, encoded on first use, so that reading and writing clocks needs no string conversion. */
   #encoded: readonly Uint8Array[] | null = null;
 
   constructor(ids: readonly string[]) {

@@ -47,8 +47,8 @@ export class LegacyConverter {
   /** Timestamp of the second layout's oldest ready job of normal priority. */
   #oldestMs = Number.POSITIVE_INFINITY;
   /**
-   * For each legacy layout that has more ready jobs, the position of its last converted job. Index entries beyond it
-   * must wait until the rest are converted.
+   * For each legacy layout that has more ready jobs, the position of its last converted job. Index entries beyond that
+   * position must wait until the layout's remaining jobs are converted.
    */
   #barriers: string[] = [];
   /** The size of the largest job of the last batch. */

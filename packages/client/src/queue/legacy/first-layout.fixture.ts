@@ -1,6 +1,6 @@
 /**
- * The keys of a queue that release 5e5c253c has written, with their values and the seconds of their leases; 0: none. Jobs wait, have to
- * wait, have failed, were dead-lettered, and one is running.
+ * The keys of a queue written by release 5e5c253c, with their values and lease TTLs in seconds (0 for no lease). It has
+ * jobs that are ready, delayed, awaiting a retry, dead-lettered and running.
  */
 export const RELEASED_QUEUE: readonly (readonly [key: string, value: string, ttlSeconds: number])[] = [
   ['queues/mail/failed/given%20up', '{"value":"given up","error":"no such address"}', 0],

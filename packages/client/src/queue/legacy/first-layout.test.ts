@@ -34,7 +34,7 @@ test('workers run legacy jobs when they are due, even while a legacy worker runs
   const startedMs = clock.monotonicMs();
   for (const each of stores) {
     void each.queue('mail').work(({ id, value, attempt }) => {
-      expect(started.has(value), `${id} begins once`).toBe(false);
+      expect(started.has(value), `${id} starts only once`).toBe(false);
       started.set(value, { atMs: clock.monotonicMs() - startedMs, attempt });
     });
   }
@@ -49,7 +49,7 @@ test('workers run legacy jobs when they are due, even while a legacy worker runs
       );
     }
   }
-  expect(started.has('running'), 'the released worker still runs it').toBe(false);
+  expect(started.has('running'), 'the legacy worker is still running the job').toBe(false);
   expect(started.get('failed before')?.attempt).toBe(2);
   expect(started.get('soon')?.atMs).toBeGreaterThanOrEqual(29 * SECOND);
   await clock.sleep(20 * SECOND);
@@ -66,7 +66,7 @@ test('workers run legacy jobs when they are due, even while a legacy worker runs
   expect((await store.range({ prefix: 'queues/mail/jobs/' })).entries).toEqual([]);
 });
 
-test('jobs of the first layout are counted and cancelled before any worker runs, and start before newer jobs', async () => {
+test('first-layout jobs can be counted and cancelled without a worker, and start before newer jobs', async () => {
   const store = withRecipes(embeddedStore(startLegacyServer().server.connect(), { clock }), clock);
   const queue = store.queue('mail');
   expect(await queue.status()).toEqual({ waiting: 5, running: 1, isPaused: false });

@@ -3,9 +3,9 @@
  *
  * - `value`: the program's value.
  * - `progress`: attempts so far, and how long the job must still wait.
- * - `claim`: on the lease of the worker that runs the job.
- * - `delay`: on a lease that ends when the job may start.
- * - `tick`: on a lease that ends when another part of a long delay is finished.
+ * - `claim`: attached to the lease of the worker that runs the job.
+ * - `delay`: attached to a lease that expires when the job may start.
+ * - `tick`: attached to a lease that expires when the current step of a long delay has elapsed.
  */
 
 import { listAndWatch, type State } from '../../recipes/shared/list-and-watch.ts';

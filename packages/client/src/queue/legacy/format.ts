@@ -1,14 +1,14 @@
 /**
- * The second layout, in which each job is one key that moves. Its producers and workers may run beside current ones during a
+ * The second layout, in which each job is one key that moves between prefixes. Its producers and workers may run beside current ones during a
  * deployment. Below `queues/NAME/`:
  *
  * - `due/SORT_KEY`: a job that is ready or delayed. `next/SORT_KEY`: the same, for a job that has a slot of its group.
  * - `high/SORT_KEY` and `low/SORT_KEY`: both kinds, with that priority.
  * - `lines/GROUP/SORT_KEY`: a job in the backlog of its group.
  * - `turns/GROUP`: the slots in use, separated by commas. A slot is named after the sort key that its job had in the backlog.
- * - `calls/GROUP/SORT_KEY`: a wake-up, because the job with this sort key has joined the backlog or is finished. `calls/GROUP/more`: any other.
+ * - `calls/GROUP/SORT_KEY`: a wake-up, because the job with this sort key has joined the backlog or is finished. `calls/GROUP/more`: a wake-up for any other reason.
  * - `workers/WORKER`: a registration. WORKER is hexadecimal.
- * - `taken/WORKER/NUMBER/`: a list of claimed jobs. Below it, `POSITION` says that one has ended, and `progress/POSITION` has its progress.
+ * - `taken/WORKER/NUMBER/`: a list of claimed jobs. Below it, `POSITION` marks a job as ended, and `progress/POSITION` holds its progress.
  */
 import { type Operation, put } from '../../store/operations.ts';
 import type { Entry, Span } from '../../store/types.ts';

@@ -51,7 +51,7 @@ async function admit(scope: WorkerScope, group: string): Promise<boolean> {
     read(scope, { prefix: backlog }, 1),
   ]);
   const conditions = [isUnchanged(slotsKey, slots), isUnchanged(markerKey, marker)];
-  // The current layout owns the group, and writes a new wake-up once its own jobs of that group are done.
+  // The current layout owns the group. Its workers write a new wake-up once the group's current-layout jobs are done.
   if (slots !== null && parseSlotsInUse(slots.text) !== null)
     return commit(scope, conditions, [del({ prefix: wakeups })]);
   const previousSlots = slots?.text.split(',') ?? [];
@@ -64,7 +64,7 @@ async function admit(scope: WorkerScope, group: string): Promise<boolean> {
   const isBacklogUnchanged = unchangedSince({ prefix: backlog }, backlogPage.revision);
   let hasFreeSlot = false;
   if (nextEntry === undefined) conditions.push(isBacklogUnchanged);
-  // Admit a job only if the current layout has no backlog for this group, because its jobs were added earlier.
+  // Admit a job only if the current layout has no backlog for this group, because backlogged jobs were added earlier.
   else if (marker === null) {
     const sortKey = extractSortKey(nextEntry.key);
     const job = { ...parseLegacyJob(nextEntry), turn: sortKey };

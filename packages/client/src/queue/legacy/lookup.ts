@@ -60,8 +60,8 @@ export class LegacyLookup {
   }
 
   /**
-   * Returns the first waiting jobs. Those in `backlog` wait for a slot of their group; those in `front` are ready or
-   * delayed.
+   * Returns the first waiting jobs. The jobs in `backlog` are waiting for a slot of their group. The jobs in `front`
+   * are ready or delayed.
    */
   async waiting(limit: number, nowMs: number): Promise<{ readonly front: JobView[]; readonly backlog: JobView[] }> {
     const { lanes, backlog: backlogFolder, first } = this.#keys.legacy;

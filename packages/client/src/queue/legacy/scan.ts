@@ -10,7 +10,8 @@ const FIRST_PAGE = 100;
 const PAGE_BYTES = 2_000_000;
 
 /**
- * Yields the entries under the key prefix `folder` in order. `maxNeeded` is the maximum number that the caller needs.
+ * Yields the entries under the key prefix `folder` in order. `maxNeeded` is the most entries that the caller will
+ * consume.
  */
 export async function* scanFolder(
   readPage: (span: Span, limit: number) => Promise<RangeResult>,

@@ -36,7 +36,7 @@ beforeEach(async () => {
 });
 afterEach(() => clock.stop());
 
-test('jobs of the second layout are counted, found and changed before any worker runs (Q11)', async () => {
+test('second-layout jobs can be counted, found and changed before any worker runs (Q11)', async () => {
   expect(await queue.status()).toEqual({ waiting: 12, running: 1, isPaused: false });
   expect((await queue.waiting({ limit: 5 })).map(({ value }) => value)).toEqual([
     'high',
@@ -112,7 +112,7 @@ test.each([1, 4])(
   },
 );
 
-test('producers write the second layout only while one of its workers is registered', async () => {
+test('producers write the second layout only while a legacy worker is registered', async () => {
   const addAll = async (): Promise<void> => {
     await queue.add('plain');
     await store.transact((transaction) => queue.add('in a transaction', { key: 'dee', transaction }));
@@ -128,7 +128,7 @@ test('producers write the second layout only while one of its workers is registe
   expect([(await keysBelow('.v3/data/')).length, (await keysBelow('lines/dee/')).length]).toEqual([2, 2]);
 });
 
-test('the group slot of a completed job is freed if its worker was lost before releasing it', async () => {
+test("a completed job's group slot is freed if the worker died before releasing the slot", async () => {
   const [list] = (await keysBelow('taken/')).filter((key) => key.endsWith('/'));
   await store.put(`queues/mail/taken/${list}1`, '');
   const started: string[] = [];

@@ -44,8 +44,8 @@ const patterns = fc
   }));
 
 /**
- * Returns the local time of each minute in the three days around one of the zone's transitions, or in any three days if
- * it has none.
+ * Returns the local time of each minute in the three days around one of the zone's transitions. For a zone without
+ * transitions, uses three arbitrary days.
  */
 function minutesAroundChange(timeZone: string, year: number, which: number) {
   const format = new Intl.DateTimeFormat('sv', { timeZone, dateStyle: 'short', timeStyle: 'short' });

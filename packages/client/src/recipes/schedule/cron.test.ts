@@ -28,7 +28,7 @@ function scheduleAt(now: string, times: ScheduleTimes) {
     const store = withRecipes(embeddedStore(process, { clock: skewedClock }), skewedClock);
     const run = ({ dueMs }: ScheduledRun): void => {
       dueTimes.push(new Date(dueMs).toISOString().slice(5, 19));
-      if (runs.push(new Date(clock.wallMs()).toISOString().slice(5, 16)) <= failures) throw new Error('away');
+      if (runs.push(new Date(clock.wallMs()).toISOString().slice(5, 16)) <= failures) throw new Error('unavailable');
     };
     return { store, running: store.schedule('report', run, { ...ownTimes, ttl: '1h', onError: () => undefined }) };
   };
@@ -48,7 +48,7 @@ test('a cron schedule runs at its local times, even when daylight saving time sk
   expect(autumn.runs).toEqual(['10-26T00:30', '10-27T00:30', '10-28T01:30']);
 });
 
-test('missed cron runs are caught up with a single run, even if the schedule has never run', async () => {
+test('a single run makes up for all missed cron runs, even if the schedule has never run', async () => {
   const { start, runs } = scheduleAt('2030-01-01T07:00Z', { cron: '0 8 * * *' });
   const first = start();
   await clock.sleep(HOUR / 2);

@@ -7,7 +7,7 @@ import { TimeZone } from './time-zone.ts';
 
 /** How often a waiting schedule checks whether the clock has jumped or the machine was suspended. */
 const CLOCK_CHECK_MS = 60_000;
-/** A last run further in the future than this was recorded with a wrong clock, and is ignored. */
+/** If the last run's timestamp is more than this far in the future, it came from a wrong clock and is ignored. */
 const MAX_CLOCK_SKEW_MS = 3_600_000;
 
 export function cronTimetable(pattern: string, timeZone = 'UTC'): Timetable {

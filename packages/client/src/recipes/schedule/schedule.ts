@@ -66,7 +66,7 @@ export async function schedule(
 
 /** When a schedule runs. */
 export interface Timetable {
-  /** A fingerprint of the timing options, which shows that a schedule was redefined. */
+  /** A fingerprint of the timing options, used to detect that a schedule was redefined. */
   readonly definition: string;
   /** Whether a new schedule runs immediately. */
   readonly startsImmediately: boolean;

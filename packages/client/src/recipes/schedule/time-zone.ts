@@ -4,8 +4,8 @@
  */
 
 /**
- * The search window for offset transitions. No UTC offset exceeds it, and no zone has two transitions within twice this
- * time.
+ * The search window for offset transitions. No UTC offset is larger than this window, and no zone has two transitions
+ * within two windows.
  */
 const WINDOW_MS = 24 * 3_600_000;
 const OFFSET = /GMT([+-])(\d+):(\d+)(?::(\d+))?/;
@@ -35,8 +35,8 @@ export class TimeZone {
   }
 
   /**
-   * Returns the first instant at which the local time has been reached. For a skipped local time, that is the
-   * transition.
+   * Returns the first instant at which the local time has been reached. For a skipped local time, returns the instant
+   * of the transition.
    */
   firstInstant(localMs: number): number {
     const { atMs, oldOffsetMs, newOffsetMs } = this.#findTransition(localMs - WINDOW_MS, localMs + WINDOW_MS);

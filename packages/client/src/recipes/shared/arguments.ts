@@ -3,7 +3,7 @@ import { misused, typeOf } from '../../support/error.ts';
 
 export function checkName(name: string, subject: string): void {
   if (typeof name !== 'string' || name === '')
-    throw misused(`${subject} needs a name, which is ${typeOf(name)}. Use a non-empty string.`);
+    throw misused(`${subject} needs a name, but the argument is ${typeOf(name)}. Use a non-empty string.`);
   if (!name.isWellFormed())
     throw misused(`${subject} has a name with a lone surrogate, which UTF-8 cannot store. Use toWellFormed().`);
 }

@@ -16,7 +16,7 @@ export interface RecipeContext {
    * up.
    */
   readonly closing: AbortSignal;
-  /** The work that closing the store waits for. */
+  /** The work that `close` waits for. */
   readonly pendingWork: Set<Promise<unknown>>;
   /** Whether the recipe runs until the program stops it. Default: false. */
   readonly isLongRunning?: boolean;
@@ -27,7 +27,7 @@ export function asLongRunning(context: RecipeContext): RecipeContext {
   return { ...context, isLongRunning: true };
 }
 
-/** Makes closing the store wait for `work`, for at most 2 s. */
+/** Registers `work`, so that the store's `close` waits up to 2 s for it. */
 export function track<T>({ pendingWork }: RecipeContext, work: Promise<T>): Promise<T> {
   const settled = work.then(
     () => void pendingWork.delete(settled),
@@ -55,8 +55,8 @@ const RECOVERY_BY_CODE: Readonly<Partial<Record<ErrorCode, 'transient' | 'needsO
   CorruptCluster: 'needsOperator',
 };
 /**
- * Timeout of the first attempt of an idempotent write. It doubles with each retry. An unresponsive member may never
- * respond, but after 2 s the client has failed over to another one.
+ * Timeout of the first attempt of an idempotent write. The timeout doubles with each retry. It exceeds the 2 s after
+ * which the client fails over from an unresponsive member.
  */
 const FIRST_ATTEMPT_TIMEOUT_MS = 2_500;
 const MAX_ATTEMPT_TIMEOUT_MS = 20_000;
@@ -102,9 +102,7 @@ export interface Deadline {
   readonly timeoutError: () => ClientError;
 }
 
-/**
- * Calls `work` with a signal that is aborted when the caller's is, when the timeout expires, or when the store closes.
- */
+/** Calls `work` with a signal that aborts when the caller's signal aborts, the timeout expires, or the store closes. */
 export async function withDeadline<T>(
   { clock, closing }: RecipeContext,
   { signal, timeoutMs, timeoutError }: Deadline,

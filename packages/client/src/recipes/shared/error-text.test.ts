@@ -15,6 +15,6 @@ test.each([
     'Error: ::1 refused; Error: 127.0.0.1 refused',
   ],
   [circular, 'an error without a message'],
-])('the thrown value %# is stored as a message that people can read', (thrown, message) => {
+])('thrown value %# is converted to a readable message', (thrown, message) => {
   expect(errorText(thrown)).toBe(message);
 });

@@ -13,7 +13,7 @@ export function errorText(error: unknown): string {
   }
 }
 
-/** Returns the error with its stack and its causes, or undefined if it has none. Never throws. */
+/** Returns the stack traces of the error and its causes, or undefined if the value is not an `Error`. Never throws. */
 export function errorDetails(error: unknown): string | undefined {
   const stacks: string[] = [];
   try {
@@ -21,7 +21,7 @@ export function errorDetails(error: unknown): string | undefined {
       stacks.push(String(cause.stack ?? errorText(cause)));
     }
   } catch {
-    // A getter threw. The stacks before it are still useful.
+    // A getter threw. The stacks collected so far are still useful.
   }
   return stacks.length === 0 ? undefined : truncate(stacks.join('\nCaused by: '));
 }

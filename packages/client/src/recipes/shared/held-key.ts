@@ -5,13 +5,11 @@ import { ClientError } from '../../support/error.ts';
 
 /** A key on a lease that gives its owner an exclusive right: a lock, leadership, or a worker's claims. */
 export class HeldKey {
-  /**
-   * The fencing token: the key's creation revision, which is higher than that of every earlier owner's key. The related
-   * `held` is a transaction condition that is true while this owner still has the key.
-   */
+  /** The fencing token: the key's creation revision, which is higher than that of every earlier owner's key. */
   readonly token: number;
   /** Aborted when the key may be gone, or when one of `abortSources` is aborted. */
   readonly signal: AbortSignal;
+  /** A transaction condition that is true while this owner still has the key. */
   readonly held: Condition;
   readonly #key: string;
   readonly #lease: Lease;

@@ -13,7 +13,7 @@ const PAGE_SIZE = 1_000;
 
 export type State = ReadonlyMap<string, Entry>;
 
-/** `changed` lists the keys that differ from the previous state. It is null after a full read. */
+/** `changedKeys` lists the keys that differ from the previous state. It is null after a full read. */
 export type OnState = (state: State, revision: number, changed: readonly string[] | null) => void;
 
 interface KnownState {
@@ -30,7 +30,8 @@ interface ListAndWatchOptions {
 
 /**
  * Calls `onState` with all entries of the span, and again after each revision that changes them, until `signal` is
- * aborted. It mutates one map between listings. After a compaction or a restore it lists the span again.
+ * aborted. Between listings, the same map is mutated in place. After a compaction or a restore, the span is listed
+ * again.
  */
 export async function listAndWatch(
   context: RecipeContext,

@@ -1,7 +1,7 @@
 /**
- * The FIFO queue of waiters behind locks and elections. The first waiter holds the lock or leads. The keys are
- * compatible with `etcdctl lock`, `etcdctl elect` and Go's `concurrency` package: `NAME/LEASE-IN-HEX`, ordered by
- * creation revision.
+ * The FIFO queue of waiters that implements locks and elections. The first waiter holds the lock or is the leader. The
+ * keys are compatible with `etcdctl lock`, `etcdctl elect` and Go's `concurrency` package: `NAME/LEASE-IN-HEX`, ordered
+ * by creation revision.
  */
 
 import { get, key, put } from '../../store/operations.ts';
@@ -32,7 +32,10 @@ export interface AcquireOptions {
   readonly until?: AbortSignal | undefined;
 }
 
-/** Resolves when this waiter is among the first `holders`. If its lease expires before that, it rejoins at the back. */
+/**
+ * Resolves when this waiter is among the first `holders` waiters. If its lease expires first, it rejoins at the back of
+ * the queue.
+ */
 export async function acquire(context: RecipeContext, name: string, options: AcquireOptions): Promise<Ownership> {
   const { signal } = options;
   for (;;) {
@@ -110,7 +113,7 @@ class Waiter {
   #findPredecessors(ownEntry: Entry, { entries }: RangeResult): readonly Entry[] {
     const keyWithoutLease = entries.find(({ lease }) => lease === 0n);
     if (keyWithoutLease !== undefined && this.#options.sharesPrefix !== true) {
-      const message = `${keyWithoutLease.key} has no lease, so it would block ${this.#name} forever. Keep other keys out of ${this.#name}/, and delete it.`;
+      const message = `${keyWithoutLease.key} has no lease, so it would block ${this.#name} forever. Keep other keys out of ${this.#name}/, and delete this key.`;
       throw misused(message);
     }
     return entries

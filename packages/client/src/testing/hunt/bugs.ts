@@ -1,5 +1,5 @@
 /**
- * Injected bugs, each of which real clients or their users have had. Tests enable them one at a time; production code
+ * Injected bugs, each of which has occurred in a real client or its callers. Tests enable them one at a time; production code
  * has no such switches. The README of the zoo (the catalogue of injected bugs) lists them.
  */
 
@@ -28,7 +28,7 @@ const TTL_MS = 5_000;
 export const RECIPE_BUGS: readonly ClientBug[] = [
   {
     id: 'client-lock-without-held',
-    breaks: 'a program writes under a lock without the condition that it still has it',
+    breaks: 'a program writes under a lock without fencing the write on still holding the lock',
     source: 'bsm/redislock#93, wolph/portalocker#146',
     injection: {
       store: (store) => ({ lock: async (...input) => overrideHeld(await store.lock(...input), { held: ALWAYS }) }),
@@ -37,7 +37,7 @@ export const RECIPE_BUGS: readonly ClientBug[] = [
   {
     id: 'client-watch-resumes-inside-a-revision',
     breaks:
-      'a program continues a watch after the revision of the last change that it saw, although more changes of it follow',
+      'a program resumes a watch at the next revision before it has seen all changes of the current revision',
     source: 'docs/CLIENT.md, `isLast`',
     injection: { store: (store) => ({ watch: (...input) => markEveryChangeLast(store.watch(...input)) }) },
   },
@@ -49,7 +49,7 @@ export const RECIPE_BUGS: readonly ClientBug[] = [
   },
   {
     id: 'client-lock-on-an-expired-lease',
-    breaks: 'a waiter takes the lock when nobody is before it, although its own key has expired with its lease',
+    breaks: 'a waiter takes the lock when it has no predecessor, although its own key has expired with its lease',
     source: 'etcd-io/etcd#9921',
     injection: {
       store: (_, basic, clock) => ({ lock: async (name) => acquireNaively(basic, clock, name, hasNoPredecessor) }),
@@ -57,7 +57,7 @@ export const RECIPE_BUGS: readonly ClientBug[] = [
   },
   {
     id: 'client-candidate-without-a-key',
-    breaks: 'a candidate whose lease has expired waits on, although it has no key that could become the first',
+    breaks: 'a candidate whose lease has expired keeps waiting, although it no longer has a key in the queue',
     source: 'etcd-io/etcd#21128',
     injection: {
       store: (_, basic, clock) => ({
@@ -71,13 +71,13 @@ export const RECIPE_BUGS: readonly ClientBug[] = [
   },
   {
     id: 'client-lease-counts-from-the-answer',
-    breaks: 'a lease counts from the answer to a keep-alive, not from when it was sent',
+    breaks: 'a lease is timed from the keep-alive response, not from the request',
     source: 'Gray and Cheriton, "Leases", 1989, section 2',
     injection: { basic: (store, process) => ({ lease: (options) => leaseTimedFromResponse(store, process, options) }) },
   },
   {
     id: 'client-lease-not-renewed',
-    breaks: 'a lock is silently lost when its lease time is over, because nobody renews the lease',
+    breaks: 'a lock is silently lost when its TTL expires, because nobody renews the lease',
     source: 'shubhamranjan/dotnet-etcd#321',
     injection: {
       basic: (store) => ({
@@ -94,7 +94,7 @@ export const RECIPE_BUGS: readonly ClientBug[] = [
   },
   {
     id: 'client-repeats-conditional-writes',
-    breaks: 'a conditional write is repeated after a lost answer, and then reports a failure although it was applied',
+    breaks: 'a conditional write is retried after a lost response, and then reports a failure although it was applied',
     source: 'etcd-io/etcd#18424, etcd-io/jetcd#1444',
     injection: { basic: (store) => ({ txn: (...input) => store.txn(...input).catch(() => store.txn(...input)) }) },
   },
@@ -106,7 +106,7 @@ export const RECIPE_BUGS: readonly ClientBug[] = [
   },
   {
     id: 'client-dead-services-remain',
-    breaks: 'after a reconnect, the present services are added to the known ones, and those that have gone remain',
+    breaks: 'after a reconnect, the current services are merged into the old list, so dead services remain',
     source: 'ai-dynamo/dynamo#11144',
     injection: { store: (_, basic) => ({ follow: (...input) => followKeepingStaleKeys(basic, ...input) }) },
   },

@@ -101,7 +101,7 @@ export class VirtualConnection implements Pick<MemberConnection, 'call' | 'strea
           return LeaseKeepAliveResponse.encode({ header: undefined, ID, TTL }).finish();
         }
         default:
-          throw new Error(`the simulation does not know ${method}`);
+          throw new Error(`the simulation does not support ${method}`);
       }
     } catch (error) {
       throw toGrpcError(error, isRead && timeoutMs < limits.timeoutMs);
@@ -110,7 +110,7 @@ export class VirtualConnection implements Pick<MemberConnection, 'call' | 'strea
 
   async *stream(_: string, message: Uint8Array, signal: AbortSignal): AsyncGenerator<Uint8Array, void, void> {
     const { requestUnion } = WatchRequest.decode(message);
-    if (requestUnion?.$case !== 'createRequest') throw new Error('a stream begins with its watch');
+    if (requestUnion?.$case !== 'createRequest') throw new Error('a stream must begin with a watch create request');
     const { key, rangeEnd, startRevision, prevKv } = requestUnion.value;
     const hasEnd = rangeEnd.length > 1 || rangeEnd[0] !== 0;
     const keyOrSpan = rangeEnd.length === 0 ? key : { from: key, ...(hasEnd ? { to: rangeEnd } : {}) };
@@ -156,9 +156,9 @@ function toGrpcError(error: unknown, isUnresponsive: boolean): unknown {
     case 'Timeout':
       return isUnresponsive
         ? new GrpcError(GrpcCode.unavailable, 'the member is unresponsive')
-        : new GrpcError(GrpcCode.deadlineExceeded, 'the time is up');
+        : new GrpcError(GrpcCode.deadlineExceeded, 'deadline exceeded');
     case 'Aborted':
-      return new GrpcError(GrpcCode.cancelled, 'the caller wants no answer');
+      return new GrpcError(GrpcCode.cancelled, 'cancelled by the caller');
     default:
       return error;
   }

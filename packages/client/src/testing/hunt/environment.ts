@@ -48,8 +48,8 @@ export function describeError(error: unknown): string {
 }
 
 /**
- * Mutes the warning that workers emit when a callback throws, which workloads do on purpose. Returns a function that
- * unmutes it.
+ * Mutes the warning that workers emit when a callback throws, because the workloads' callbacks throw on purpose.
+ * Returns a function that unmutes the warning.
  */
 function muteWarnings(): () => void {
   const original = Object.getOwnPropertyDescriptors(process).emitWarning;

@@ -30,7 +30,7 @@ async function runWorkloads(world: World): Promise<void> {
     const names = [...running].join(', ');
     world.violate(
       'Liveness',
-      `${COMPLETION_TIMEOUT_MS / 60_000} minutes after the last fault, these workloads still wait: ${names}`,
+      `${COMPLETION_TIMEOUT_MS / 60_000} minutes after the last fault, these workloads are still waiting: ${names}`,
     );
   });
   await Promise.all(

@@ -37,11 +37,11 @@ class ExclusionChecker {
   async use(held: Held, { store, clock }: Client): Promise<void> {
     const { revoked } = this.#world;
     if (held.signal.aborted) {
-      this.#world.violate('Valid lease', `${this.#name}: ${held.token} has it, although its lease was lost before`);
+      this.#world.violate('Valid lease', `${this.#name}: ${held.token} became the holder after its lease was lost`);
     }
     for (const other of this.#held) {
       if (other.signal.aborted || revoked.has(other.token) || revoked.has(held.token)) continue;
-      this.#world.violate('One holder', `${this.#name}: ${held.token} has it, and ${other.token} believes so too`);
+      this.#world.violate('One holder', `${this.#name}: ${held.token} is the holder, but ${other.token} also acts as the holder`);
     }
     this.#held.add(held);
     await clock.sleep(this.#world.randomBelow(4_000));
@@ -115,7 +115,7 @@ export const registry: Workload = async (world) => {
   const registered = await Promise.all(registering);
   await settle(world);
   const expected = formatEntries(storedServices);
-  if (storedServices.size !== world.clients.length) world.violate('Registration', `registered are only ${expected}`);
+  if (storedServices.size !== world.clients.length) world.violate('Registration', `the only registered services are ${expected}`);
   for (const [clientIndex, services] of seen.entries()) {
     const actual = formatEntries(new Map([...services].map(([name, { text }]) => [name, text])));
     if (actual !== expected) world.violate('Registry', `process ${clientIndex} sees ${actual} instead of ${expected}`);
@@ -147,7 +147,7 @@ class OutcomeCounter {
   check(world: World, name: string, found: number): void {
     if (found >= this.#appliedCount && found <= this.#appliedCount + this.#unknownCount) return;
     const reported = `${this.#appliedCount} were applied and ${this.#unknownCount} may have been`;
-    world.violate('Once', `${name}: ${found} changes happened, but callers heard that ${reported}`);
+    world.violate('Once', `${name}: ${found} changes happened, but callers were told that ${reported}`);
   }
 }
 
@@ -267,7 +267,7 @@ interface Log {
 
 /**
  * Follows the log like a program that restarts at random and resumes after the last complete revision. Returns a
- * function that stops it.
+ * function that stops following and reports the changes seen.
  */
 function followLog(world: World, { store, clock }: Client, from: number): () => Log {
   const seen: string[] = [];

@@ -9,7 +9,7 @@ import type { Environment, HostClock } from './environment.ts';
 
 const PROCESSES = 3;
 const FAULTS: readonly Fault[] = ['refused', 'lostAnswer', 'lateEffect'];
-/** Mean time between two faults of one process, and of the server. */
+/** Mean time between faults, for each process and for the server. */
 const FAULT_INTERVAL_MS = 5_000;
 const MAX_FAULT_MS = 8_000;
 /** The maximum message latency of a normal process and of a slow one. */
@@ -43,14 +43,15 @@ export interface Client {
 export class World {
   readonly clock: HostClock;
   readonly clients: readonly Client[];
-  /** Creation revisions of keys whose lease an operator has revoked. Their owners learn it a moment later. */
+  /**
+   * Creation revisions of keys whose lease an operator has revoked. The owners notice the revocation a moment later.
+   */
   readonly revoked = new Set<number>();
   readonly #environment: Environment;
   readonly #server: VirtualServer;
   readonly #listeners: ((change: Change) => void)[] = [];
   readonly #faultsEnded = Promise.withResolvers<void>();
   #haveFaultsEnded = false;
-  /** There is no leader until this time. */
   #electedMs = 0;
 
   constructor(environment: Environment, injection: BugInjection) {
@@ -114,6 +115,7 @@ export class World {
   }
 
   async #injectClientFaults(process: VirtualProcess, connection: VirtualConnection): Promise<void> {
+    // Waits a random time of up to `maxMs`, and resolves with whether the fault phase has ended.
     const isOver = async (maxMs: number): Promise<boolean> => {
       await Promise.race([this.clock.sleep(this.randomBelow(maxMs)), this.faultsEnded]);
       return this.#haveFaultsEnded;

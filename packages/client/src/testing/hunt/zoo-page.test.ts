@@ -1,6 +1,6 @@
 /**
  * Generates the README of the zoo from the rules and the injected bugs: npm run commands. Seeds and broken guarantees are
- * kept from the page, unless a new run of the zoo is given (then also change MEASURED):
+ * copied from the current README, unless a new run of the zoo is given (then also change MEASURED_ON):
  *
  *   npx polder zoo --json > zoo.json
  *   POLDER_ZOO=zoo.json npm run commands
@@ -46,7 +46,7 @@ function loadResults(): Map<string, string[]> {
 function buildRows(): string[][] {
   const found = loadResults();
   const row = ({ id, breaks }: { id: string; breaks: string }, caughtBy: string): string[] => {
-    expect(found.has(id), `${id} was looked for: run the zoo, as this file says`).toBe(true);
+    expect(found.has(id), `${id} has no result: run the zoo as described at the top of this file`).toBe(true);
     return [`\`${id}\``, breaks, caughtBy, ...(found.get(id) ?? [])];
   };
   const rowsForRule = (rule?: string) =>
@@ -89,7 +89,7 @@ simulated cluster, and runs seeds until a guarantee breaks. A simulator that fin
 
 \`\`\`
 npx polder zoo                                # all: about 5 minutes on two cores
-npx polder zoo --bug r1-commits-by-counting   # one, with the story of the run that catches it
+npx polder zoo --bug r1-commits-by-counting   # one bug, with a report of the run that catches it
 npx polder zoo --trials 5                     # with other seeds; gives medians
 \`\`\`
 
@@ -105,17 +105,17 @@ So the general searches catch ${share} of the ${real} bugs in the code of real m
 figure does not say how many unknown bugs they would find. For Raft and Multi-Paxos the zoo runs the search's first edition, which has no large values,
 hanging disks or repairs.
 
-Two bugs are not in the zoo, because no schedule is known in which they do harm: a late "durable" that counts for an entry that was
-replaced (R19; disk writes finish in order), and an acknowledgement of an earlier term that counts.
+Two bugs are not in the zoo, because no schedule is known in which they do harm: counting a late durability notification for an entry that was
+replaced (R19; disk writes finish in order), and counting an acknowledgement from an earlier term.
 
-The ${RECIPE_BUGS.length} bugs of clients are counted separately. They are in programs that use \`@polder/client\`, or in a client with other rules.
+The ${RECIPE_BUGS.length} client bugs are counted separately. They are in programs that use \`@polder/client\`, or in a modified client.
 Real clients had most of them. \`npm run hunt:client\` runs \`polder hunt\` on the client's scenarios:
 
 \`\`\`
 POLDER_BUG=client-lock-without-held npm run hunt:client -- --seeds 1000
 \`\`\`
 
-So are the ${QUEUE_BUGS.length} bugs of the job queue, which cover each invariant of [its specification](../../../../../client/src/queue/SPEC.md). The queue's
+The ${QUEUE_BUGS.length} bugs of the job queue are also counted separately. They cover each invariant of [its specification](../../../../../client/src/queue/SPEC.md). The queue's
 search uses its public API, with 1 to 20 workers and a model of what their programs can know. Each seed has a backlog, a fault phase and a
 quiet phase, in which liveness and fairness are checked, and enables a random subset of the features and faults. A bug may break other invariants
 in earlier seeds, and each change of the queue changes its seeds.

@@ -43,7 +43,6 @@ interface QueuedCall {
 export class Batcher {
   readonly #calls: Calls;
   #queue: QueuedCall[] = [];
-  /** The batches in flight. */
   readonly #pending = new Set<Batch>();
 
   constructor(calls: Calls) {

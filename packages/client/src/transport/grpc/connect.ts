@@ -11,8 +11,8 @@ import { GrpcTransport } from './grpc-transport.ts';
 import { listMembers, memberStatuses } from './members.ts';
 
 /**
- * Connects to a cluster of Polder, or of etcd 3.4 or newer. Resolves when a member that has a leader has responded.
- * `endpoints` are addresses such as `10.0.0.1:2379`. One is enough, but with several the client can connect while one
+ * Connects to a Polder or etcd (3.4 or newer) cluster. Resolves when a member that has a leader has responded.
+ * `endpoints` are addresses such as `10.0.0.1:2379`. One is enough, but with several the client can connect while a member
  * is down.
  */
 export async function connect(endpoints: readonly string[], options: ConnectOptions = {}): Promise<RemoteStore> {

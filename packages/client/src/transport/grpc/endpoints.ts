@@ -1,4 +1,6 @@
-/** The addresses of a cluster's members: those that the program gave, and those in the cluster's member list. */
+/**
+ * The addresses of a cluster's members: those that the caller configured, and those discovered from the member list.
+ */
 import { misused, redactAddress } from '../../support/error.ts';
 
 export interface Endpoint {
@@ -8,8 +10,8 @@ export interface Endpoint {
   readonly port: number;
   readonly isSecure: boolean;
   /**
-   * The id of the cluster that advertised the address, or null if the program gave it. For this client, an advertised
-   * address such as localhost may reach a different server.
+   * The id of the cluster that advertised the address, or null for a configured address. From this client's host, an
+   * advertised address such as localhost may reach a different server.
    */
   readonly clusterId: bigint | null;
 }
@@ -59,7 +61,7 @@ export class Endpoints {
   }
 
   /**
-   * Returns the endpoints in dial order. The given ones come first, because advertised addresses may be unreachable
+   * Returns the endpoints in dial order. Configured ones come first, because advertised addresses may be unreachable
    * from here. Within each group, the least recently failed comes first.
    */
   inDialOrder(): Endpoint[] {

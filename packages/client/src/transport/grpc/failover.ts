@@ -1,4 +1,4 @@
-/** Maintains a connection to one member that has a leader, and fails over to another when that one fails. */
+/** Maintains a connection to one member that has a leader, and fails over when that member fails. */
 
 import { whyNotTrusted } from '../../grpc/reasons.ts';
 import { GrpcError } from '../../grpc/status.ts';
@@ -13,8 +13,8 @@ import { MemberConnection } from './member-connection.ts';
 /** Delay before the next member is dialed in parallel, as in Happy Eyeballs (RFC 8305). */
 const DIAL_STAGGER_MS = 250;
 /**
- * How often the member list is refreshed. If all known members are replaced within this time, the client loses the
- * cluster.
+ * How often the member list is refreshed. If all known members are replaced within this time, the client can no longer
+ * reach the cluster.
  */
 const DISCOVERY_INTERVAL_MS = 60_000;
 const DISCOVERY_TIMEOUT_MS = 2_000;
@@ -264,8 +264,8 @@ export class Failover {
 
   /**
    * Refreshes the member list periodically, because members may be replaced while the connection lasts. The request
-   * also keeps NAT routers from dropping an idle connection, and detects if one has. A write sent on such a connection
-   * would have an unknown outcome.
+   * also keeps NAT routers from dropping an idle connection, and detects a dropped connection before a write is sent on
+   * it. Such a write would have an unknown outcome.
    */
   async #discoverMembers(connection: MemberConnection): Promise<void> {
     const { endpoints, clock, isStatic } = this.#options;

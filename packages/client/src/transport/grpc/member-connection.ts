@@ -190,7 +190,10 @@ export class MemberConnection {
     throw new GrpcError(GrpcCode.unavailable, text, { neverSent: true, cause });
   }
 
-  /** Throws if the cluster requires a login. etcd lists its members to anyone, so only reading a key shows that. */
+  /**
+   * Throws if the cluster requires a login. This takes a key read, because etcd serves its member list without
+   * authentication.
+   */
   async #checkAccess(): Promise<void> {
     const request = RangeRequest.encode({ ...RangeRequest.decode(NONE), key: FIRST_KEY, serializable: true }).finish();
     const limits = { timeoutMs: CONNECT_TIMEOUT_MS, metadata: this.#anonymous };

@@ -95,7 +95,7 @@ describe('batches', () => {
     expect(sizes).toEqual(expected);
   });
 
-  test('never send a write that was aborted while it waited, and report a sent one as unknown', async () => {
+  test('never send a write that is aborted while queued, and report an in-flight write as unknown', async () => {
     const { batches, sizes, firstSent, release } = createHeldBatcher();
     const [early, late] = [new AbortController(), new AbortController()];
     const add = ({ signal }: AbortController) => failureOf(batches.add(put('a'), { ...LONG_TIMEOUT, signal }));

@@ -1,6 +1,6 @@
 /**
- * The interface that the client needs of an in-process member. `startMember` of `@polder/server` resolves to one.
- * Requests and responses are shaped like etcd's.
+ * The interface that the client requires of an in-process member, such as the result of `startMember` from
+ * `@polder/server`. Requests and responses are shaped like etcd's.
  */
 import type { StoredEntry } from '../../store/entry.ts';
 import type { Bytes } from '../../store/types.ts';

@@ -106,7 +106,7 @@ describe('the store of a member in this process', () => {
     expect((await store.get('a')).entry?.text).toBe('2');
   });
 
-  test('closing it ends its watches and leases, and leaves the member running', async () => {
+  test('closing the store ends its watches and leases, and leaves the member running', async () => {
     const member = await startTrackedMember();
     const store = inProcess(member);
     const lease = await store.lease({ ttl: '1m' });

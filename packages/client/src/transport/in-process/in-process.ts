@@ -41,8 +41,8 @@ export interface EmbeddedStoreOptions {
 }
 
 /**
- * Returns the store of an in-process member, which `startMember` of `@polder/server` resolves to. Closing the store
- * does not close the member, which may have other users.
+ * Returns the store of an in-process member, such as the result of `startMember` from `@polder/server`. Closing the
+ * store does not close the member, which may have other users.
  */
 export function inProcess(member: EmbeddedMember, options: Pick<EmbeddedStoreOptions, 'prefix'> = {}): Store {
   if (typeof member?.keepAlive !== 'function')
@@ -233,7 +233,10 @@ function toWatchTarget(from: Uint8Array, to: Uint8Array): Parameters<EmbeddedMem
 
 // ── errors ────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** Maps the member's error codes to the client's. They are capitalized in thrown errors, but not in results. */
+/**
+ * Maps the member's error codes to the client's. The member's codes are capitalized in thrown errors, but not in
+ * results.
+ */
 const CODES: Readonly<Record<string, ErrorCode>> = {
   timeout: 'Timeout',
   aborted: 'Aborted',

@@ -21,19 +21,19 @@ async function startGateway(respond: (request: IncomingMessage, response: Server
 const write = (gateway: Gateway, timeoutMs = 60_000) =>
   gateway.call('/etcdserverpb.KV/Txn', EMPTY, { timeoutMs }, false);
 
-test("a proxy's error page marks the member as lost, and leaves the outcome unknown", async () => {
+test("a proxy's error page marks the member as unreachable, and leaves the outcome unknown", async () => {
   const gateway = await startGateway((_, response) => response.writeHead(502).end('<h1>Bad Gateway</h1>'));
   await expect(write(gateway)).rejects.toMatchObject({ code: GrpcCode.unavailable, neverSent: false });
   expect(gateway.isLost).toBe(true);
 });
 
-test('a write without a response times out, and marks the member as lost', async () => {
+test('a write without a response times out, and marks the member as unreachable', async () => {
   const gateway = await startGateway(() => undefined);
   await expect(write(gateway, 1)).rejects.toMatchObject({ code: GrpcCode.deadlineExceeded, neverSent: false });
   expect(gateway.isLost).toBe(true);
 });
 
-test('a write whose login fails is never sent, and the next one logs in again', async () => {
+test('a write whose login fails is never sent, and the next write logs in again', async () => {
   const seen: unknown[] = [];
   const gateway = await startGateway(({ url, headers }, response) => {
     const isFirst = seen.push([url, headers.authorization]) === 1;

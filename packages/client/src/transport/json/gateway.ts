@@ -37,7 +37,7 @@ export class Gateway implements Connection {
   async call(method: string, message: Uint8Array, { timeoutMs, signal }: CallLimits, isRead: boolean) {
     const login = this.#headers();
     const headers = await login;
-    // A partitioned member may never respond, so half of the timeout is reserved for another one.
+    // A partitioned member may never respond, so half of the timeout is reserved for another member.
     const headersTimeoutMs = isRead ? Math.max(CHECK_TIMEOUT_MS, timeoutMs / 2) : timeoutMs;
     try {
       return await this.#post(toGatewayPath(method), message, headers, { timeoutMs, headersTimeoutMs, signal });

@@ -28,7 +28,10 @@ export function decodeJson(response: Uint8Array): Json {
   return JSON.parse(TEXT.decode(response)) as Json;
 }
 
-/** Encodes a message of the generated code. The gateway also accepts its camelCase field names. */
+/**
+ * Encodes a message of the generated protobuf types. The gateway accepts their camelCase field names as well as
+ * snake_case.
+ */
 function toJson(value: unknown): unknown {
   if (value instanceof Uint8Array) return toBase64(value);
   if (typeof value === 'bigint') return String(value);

@@ -34,7 +34,7 @@ export class Calls {
     this.#closed = closed;
   }
 
-  /** Holds back all writes until `done` has settled. */
+  /** Holds back all writes until `barrier` has settled. */
   holdWritesUntil(done: Promise<unknown>): void {
     const settled: Promise<unknown> = done.then(
       () => this.#beforeWrites.delete(settled),
@@ -76,7 +76,7 @@ class Call {
   readonly #startedMs: number;
   readonly #backoff: Backoff;
   #logins = 0;
-  /** Why the last attempt failed. It was safe to retry, or the call would have ended. */
+  /** The failure of the last attempt. It is always retryable, because any other failure ends the call. */
   #lastFailure: Failure | null = null;
 
   constructor(
@@ -129,12 +129,12 @@ class Call {
       return;
     }
     const delayMs = this.#backoff.nextDelayMs();
-    // Give up while the outcome is still known. A write sent just before the timeout would have an unknown one.
+    // Give up while the outcome is still known. A write sent just before the timeout would have an unknown outcome.
     if (this.#remainingMs() < 2 * delayMs) throw this.#timeoutError('notApplied');
     await this.#clock.sleep(delayMs, this.#signal);
   }
 
-  /** Waits for `done` until the call times out or is aborted. No request is in flight meanwhile. */
+  /** Waits for `task` until the call times out or is aborted. No request is in flight meanwhile. */
   async withDeadline<T>(done: (limit: AbortSignal) => Promise<T>): Promise<T> {
     const limit = new LinkedController(this.#signal, this.#closed);
     const aborted = new Promise<never>((_, reject) => {

@@ -19,7 +19,7 @@ export interface Failure {
   readonly text: string;
 }
 
-/** The messages of errors that mean that the request had no effect. One gRPC status code covers several causes. */
+/** Patterns for the error messages that prove that a request had no effect. The gRPC status code alone is ambiguous. */
 const REJECTIONS: readonly (readonly [RegExp, ErrorCode, Remedy])[] = [
   // The auth token has expired, or authentication was enabled after the login.
   [/invalid auth token|user name is empty|auth store is old|in header is old/, 'Unauthenticated', 'newLogin'],

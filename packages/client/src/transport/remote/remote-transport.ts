@@ -39,7 +39,7 @@ export abstract class RemoteTransport implements Transport {
   readonly calls: Calls;
   readonly #options: RemoteTransportOptions;
   readonly #closed = new AbortController();
-  /** The pending revision read, which all watches opened in this tick share until it is sent. */
+  /** The pending revision read. All watches that are opened before it is sent share it. */
   #sharedRead: Promise<StorePosition> | null = null;
 
   constructor(options: RemoteTransportOptions) {
@@ -86,7 +86,7 @@ export abstract class RemoteTransport implements Transport {
 
   /**
    * Reads the revision at which a watch starts. Watches that start together share one read. If the user may not read
-   * the first watch's key, each watch reads its own.
+   * the first watch's key, each watch reads its own key.
    */
   #currentPosition(range: KeyRange): Promise<StorePosition> {
     this.#sharedRead ??= Promise.resolve().then(() => {

@@ -30,7 +30,10 @@ export interface WatchedRange {
   readonly messages: Pick<Messages, 'Range' | 'Watch'>;
   readonly streams: Connections;
   readonly clock: Clock;
-  /** The first revision to report, or the result of a linearizable read, after whose revision the watch starts. */
+  /**
+   * Either the first revision to report, or the result of a linearizable read. In the second case, the watch starts
+   * after the read's revision.
+   */
   readonly from: number | Promise<StorePosition>;
   /** The id of the cluster that a numeric `from` refers to, or 0n if it is unknown. */
   readonly clusterId: bigint;
@@ -78,8 +81,8 @@ class Watch {
   #clusterId: bigint;
   readonly #backoff: Backoff;
   /**
-   * Number of revisions before `#nextRevision` that are re-requested, to detect compaction. If the store was compacted at
-   * that revision, etcd would accept the watch although it has dropped that revision's deletions.
+   * Number of revisions before `#nextRevision` that are re-requested, to detect compaction. If the store was compacted
+   * exactly at `#nextRevision`, etcd would accept a watch from there although it has dropped that revision's deletions.
    */
   #overlap: number;
   /** Whether the start revision has just come from a linearizable read, and so needs no check. */

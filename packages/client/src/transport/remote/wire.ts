@@ -73,8 +73,8 @@ export const protobufMessages: Messages = {
 };
 
 /**
- * A request in the form of a transaction operation. `METHODS` maps its `$case` to the RPC method that sends it on its
- * own.
+ * A request in the form of a transaction operation. `METHODS` maps its `$case` to the RPC method for sending the
+ * request outside a transaction.
  */
 export type WireRequest = NonNullable<RequestOp['request']>;
 

@@ -177,7 +177,7 @@ describe('diagnosis of the first bad line and its expected clock', () => {
         ['a', { a: 3, b: 1 }],
       ],
       at: 2,
-      says: 'it forgets: it counts 0 events of "b", the event before it on its process 1',
+      says: 'its clock goes backwards: it counts 0 events of "b", but the previous event of its process counts 1',
       expected: '{"a":2,"b":1}',
     },
     {
@@ -188,7 +188,7 @@ describe('diagnosis of the first bad line and its expected clock', () => {
         ['a', { a: 1, b: 1 }],
       ],
       at: 2,
-      says: 'it counts 0 events of "c", yet an event that it counts knows 1',
+      says: 'it counts 0 events of "c", but one of its causes counts 1',
       expected: '{"a":1,"b":1,"c":1}',
     },
     {

@@ -1,11 +1,11 @@
 /**
  * Checks whether the clocks of a log can come from a real run (zoo rule C4):
  *
- *   - Each event counts itself, and the events of a process count 1, 2, 3, … without gaps.
- *   - A clock counts only events that are in the log, and includes their clocks.
- *   - No event that a clock counts also counts the clock's own event.
+ *   - An event's clock covers the event itself, and the events of a process are numbered 1, 2, 3, … without gaps.
+ *   - A clock covers only events that are in the log, and includes their clocks.
+ *   - No two events have clocks that cover each other.
  *
- * If not, it reports the line that is wrong, and the clock that the line should have had.
+ * If a rule is broken, the result names the offending line, and the clock that the line should have had.
  */
 import { defined } from '../../base/assert.ts';
 import type { VectorClock } from '../vector-clock.ts';

@@ -68,7 +68,7 @@ test('if an id occurs twice, the last count is used, as with JSON.parse (SC3)', 
   expect(scan('{"a":1,"a":0}')?.['a']).toBeUndefined();
 });
 
-test('leaves a count above 32 bits to the general reader, which names it in its error (SC4)', () => {
+test('leaves a count above 32 bits to the general parser, which reports the error (SC4)', () => {
   expect(scan('{"a":4294967295}')?.['a']).toBe(4294967295);
   expect(scan('{"a":4294967296}')).toBeNull();
   expect(scan('{"a":99999999999}')).toBeNull();

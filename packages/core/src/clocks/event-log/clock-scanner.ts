@@ -12,10 +12,9 @@ const CLOSE = 0x7d;
 const ESCAPE_OR_CONTROL = /[\\\p{Cc}]/u;
 
 /**
- * Reads simple clocks, with ids without escapes and integer counts, several times faster than `JSON.parse`. Nearly all
- * clocks are simple; the caller uses `JSON.parse` for the others. The lines of a log mostly name the same ids in the
- * same order. So each id is first compared with the one at the same position of the previous clock, and usually no
- * string is created.
+ * Parses simple clocks (unescaped ids and integer counts) several times faster than `JSON.parse`. Nearly all clocks are
+ * simple; the caller uses `JSON.parse` for the others. The lines of a log mostly name the same ids in the same order,
+ * so each id is first compared with the id at the same position in the previous clock. Usually no string is allocated.
  */
 export class ClockScanner {
   readonly #table: EventTable;

@@ -1,4 +1,4 @@
-/** Finds the wrong line in a log with wrong clocks, and the clock that the line should have had. */
+/** Finds the line to blame in a log with invalid clocks, and the clock that the line should have had. */
 import { assert, defined } from '../../base/assert.ts';
 import type { ClockProblem } from './check-clocks.ts';
 import type { EventId } from './event.ts';
@@ -131,9 +131,9 @@ function undercountReason(
   const process = quote(table.processes[slot]);
   const [actualCount, expectedCount] = [table.count(event, slot), expected[slot]];
   if (previous !== undefined && table.count(previous, slot) > actualCount) {
-    return `it forgets: it counts ${actualCount} events of ${process}, the event before it on its process ${table.count(previous, slot)}`;
+    return `its clock goes backwards: it counts ${actualCount} events of ${process}, but the previous event of its process counts ${table.count(previous, slot)}`;
   }
-  return `it counts ${actualCount} events of ${process}, yet an event that it counts knows ${expectedCount}`;
+  return `it counts ${actualCount} events of ${process}, but one of its causes counts ${expectedCount}`;
 }
 
 function quote(process: string | undefined): string {

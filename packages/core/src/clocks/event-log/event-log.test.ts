@@ -22,7 +22,7 @@ function expectSet(run: RandomRun, ranges: EventRanges, expected: readonly Event
 }
 
 describe('queries, compared with a brute-force causal order', () => {
-  test('one event happened before another exactly if it is in the other’s past (EL1, S11, C1)', () => {
+  test('an event happened before another if and only if it is in the other’s past (EL1, S11, C1)', () => {
     fc.assert(
       fc.property(randomRun, (run) => {
         for (const a of allEventIds(run)) {
@@ -85,7 +85,7 @@ describe('queries, compared with a brute-force causal order', () => {
     );
   });
 
-  test('races are the pairs of concurrent events with the same key, each once, and can be counted without listing (EL5)', () => {
+  test('findRaces lists each pair of concurrent events with one key once, and countRaces agrees (EL5)', () => {
     fc.assert(
       fc.property(randomRun, (run) => {
         const expected: string[] = [];

@@ -1,6 +1,6 @@
 /**
  * A log of events with valid clocks (check-clocks.ts). The clocks serve as the index: event a happened before event b
- * exactly if b's clock covers a (Mattern 1989, §4; Fidge 1988), so no query scans the log.
+ * if and only if b's clock covers a (Mattern 1989, §4; Fidge 1988), so no query scans the log.
  */
 import {
   checkArgument,
@@ -125,7 +125,7 @@ export class EventLog {
     };
   }
 
-  /** Whether the first event can have influenced the second. Reads one count of the second one's clock. */
+  /** Whether the first event could have influenced the second. Reads a single entry of the second event's clock. */
   happensBefore(first: EventReference, second: EventReference): boolean {
     const a = this.idOf(first);
     const b = this.idOf(second);

@@ -14,7 +14,7 @@ test('counts its own events from 1 and merges received clocks (ER1)', () => {
   expect(sent).toMatchObject({ process: 'a', kind: 'send', key: 'k', text: 'asks' });
   b.recorder.local('starts');
   b.recorder.receive(sent.clock, 'hears');
-  b.recorder.receive(null, 'hears from one without a clock');
+  b.recorder.receive(null, 'receives a message without a clock');
   expect(b.events.map(({ kind, clock }) => `${kind} ${clock}`)).toEqual([
     'local {"b":1}',
     'receive {"a":1,"b":2}',

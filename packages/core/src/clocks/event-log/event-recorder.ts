@@ -70,7 +70,7 @@ export class EventRecorder {
     if (claimedCount > recordedCount) {
       throw new PolderError(
         'ForgottenPast',
-        `a message knows event ${claimedCount} of ${this.process}, which has recorded ${recordedCount}: start it under a new name`,
+        `a received clock covers event ${claimedCount} of ${this.process}, which has recorded ${recordedCount}: start it under a new name`,
       );
     }
     return this.#record('receive', this.#clock.merge(sent), text, details);

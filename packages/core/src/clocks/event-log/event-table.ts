@@ -42,13 +42,14 @@ export class EventTable {
   }
 
   /**
-   * One row per event, one column per process. `append` and `slotOf` can replace the array, so read this property
-   * again.
+   * One row per event, one column per process. `append` and `slotOf` can replace the array, so do not cache it across
+   * those calls.
    */
   get clocks(): Uint32Array {
     return this.#clocks;
   }
 
+  /** The process slot of each event, indexed by event id. */
   get processOf(): Uint32Array {
     return this.#processSlots;
   }
@@ -67,7 +68,9 @@ export class EventTable {
     return key === NO_KEY ? -1 : key;
   }
 
-  /** Returns the column of a process, and adds one if it is new. Throws `InvalidMemberId` and `EventLogLimit`. */
+  /**
+   * Returns the column of a process, adding a column for a new process. Throws `InvalidMemberId` or `EventLogLimit`.
+   */
   slotOf(process: string): number {
     const existing = this.#slots.get(process);
     if (existing !== undefined) return existing;
@@ -99,7 +102,7 @@ export class EventTable {
   }
 
   setCount(event: EventId, slot: number, count: number): void {
-    assert(event < this.#size && slot < this.processes.length && count <= MAX_COUNT, 'a count is 32 bits, in its row');
+    assert(event < this.#size && slot < this.processes.length && count <= MAX_COUNT, 'cell and count must be in range');
     this.#clocks[event * this.#stride + slot] = count;
   }
 

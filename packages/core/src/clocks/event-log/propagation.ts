@@ -123,7 +123,7 @@ function malformedError(part: string): PolderError {
   const excerpt = JSON.stringify(part.slice(0, 40));
   return new PolderError(
     'MalformedClock',
-    `${excerpt} is no "id:count" of a clock in a header: ignore it and tell its sender`,
+    `${excerpt} is not a valid "id:count" entry of a clock header: ignore the header and notify its sender`,
   );
 }
 

@@ -58,6 +58,6 @@ export const randomRun: fc.Arbitrary<RandomRun> = fc.array(step, { minLength: 1,
     past.push(causalPast);
   }
   const built = buildEventLog(events);
-  if (built.type === 'malformed') throw new Error(`a run's own log is refused: ${built.problem.reason}`);
+  if (built.type === 'malformed') throw new Error(`the log of a valid run was rejected: ${built.problem.reason}`);
   return { events, log: built.log, past, steps: predecessors };
 });

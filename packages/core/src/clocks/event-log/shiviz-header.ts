@@ -30,7 +30,7 @@ export function parseHeader(text: string, patterns: Partial<ShiVizPatterns>): Sh
   if (isEmpty) return { parser: DEFAULT_PARSER, delimiter: patterns.delimiter ?? delimiter, bodyStart };
   throw new PolderError(
     'UnknownPattern',
-    'the log does not tell whether its events stand above their clocks or below: give the pattern, or write it above ' +
+    'cannot determine whether event texts are above or below their clocks: give the pattern, or write it above ' +
       `the log, with an empty line after it. Events above: ${DEFAULT_PARSER} Events below: ${HOST_FIRST_PARSER}`,
   );
 }

@@ -19,8 +19,9 @@ type LineKind = 'clock' | 'text' | 'blank' | 'none';
 /** Counts the clock lines that contradict each candidate layout. */
 interface Mismatches {
   clocks: number;
-  /** Number of clock lines that have no text line above them, and below them. */
+  /** Number of clock lines that have no text line above them. */
   above: number;
+  /** Number of clock lines that have no text line below them. */
   below: number;
   /** Like `above` and `below`, but tolerating events without text. */
   aboveLenient: number;

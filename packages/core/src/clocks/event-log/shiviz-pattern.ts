@@ -1,7 +1,7 @@
 /**
  * The patterns of ShiViz (Beschastnikh, Wang, Brun, Ernst: "Debugging Distributed Systems", 2016). One regular
  * expression, with the groups `host`, `clock` and `event`, matches the events of a log. Another one matches the
- * delimiter between traces. A log file can start with both, in a line each.
+ * delimiter between traces. A log file can start with both, one per line.
  */
 import { PolderError } from '../../base/error.ts';
 
@@ -32,6 +32,6 @@ export function compile(pattern: string, groups: readonly string[], flags = ''):
   try {
     return new RegExp(pattern, `gm${flags}`);
   } catch (cause) {
-    throw new PolderError('MalformedPattern', `${pattern} is no regular expression: correct it`, { cause });
+    throw new PolderError('MalformedPattern', `${pattern} is not a valid regular expression`, { cause });
   }
 }

@@ -65,7 +65,7 @@ function splitSections(text: string, bodyStart: number, delimiter: string | null
   let start = bodyStart;
   for (let match = pattern.exec(text); match !== null; match = pattern.exec(text)) {
     if (match[0] === '')
-      throw new PolderError('MalformedPattern', `the delimiter ${delimiter} matches nothing at all: correct it`);
+      throw new PolderError('MalformedPattern', `the delimiter ${delimiter} matches the empty string: use a pattern that matches at least one character`);
     found.push({ label, start, end: match.index });
     label = match.groups?.['trace'] ?? '';
     start = pattern.lastIndex;

@@ -186,7 +186,7 @@ describe('logs of other tools', () => {
   });
 });
 
-test('the joined files of several processes are one log, and their headers are ignored (SV12)', () => {
+test('the concatenated files of several processes form one log, ignoring repeated headers (SV12)', () => {
   fc.assert(
     fc.property(randomRun, fc.constantFrom('polder' as const, 'default' as const), ({ events, log }, format) => {
       const files = log.processes.map((process) =>

@@ -101,7 +101,7 @@ export class Auditor {
     if (readyForMs !== null && readyForMs >= minMs && readyForMs <= maxMs) return;
     throw new Violation(
       'Q11',
-      `The oldest ready job has the age ${readyForMs} ms, instead of ${minMs} to ${maxMs}.`,
+      `The oldest ready job has an age of ${readyForMs} ms, instead of ${minMs} to ${maxMs}.`,
       oldest,
     );
   }
@@ -149,12 +149,12 @@ export class Auditor {
       job.isMissing ||= job.mustExist;
       return;
     }
-    if (job.isStored === 'no') throw new Violation('Q1', `The ${job.name} exists, although its add denied that.`, job);
+    if (job.isStored === 'no') throw new Violation('Q1', `The ${job.name} exists, although its add reported that nothing was stored.`, job);
     if (job.isHeldBack && listing.state === 'running') {
       throw new Violation('Q7', `The ${job.name} was claimed while the queue was paused.`, job);
     }
     if (job.isMissing) throw violation('is listed, although no list showed it earlier');
-    if (job.isCommitted || job.isRemoved === 'yes') throw violation(`is over, but listed as ${listing.state}`);
+    if (job.isCommitted || job.isRemoved === 'yes') throw violation(`is finished, but listed as ${listing.state}`);
     const isRecorded =
       lastAttempt?.endedMs != null &&
       isUndisturbed(lastAttempt) &&

@@ -42,7 +42,7 @@ export const QUEUE_BUGS: readonly QueueBug[] = [
   {
     id: 'client-lost-job-is-finished',
     invariant: 'Q2',
-    breaks: 'a worker that has lost its job finishes it, although another one may do so too',
+    breaks: 'a worker completes a job after losing its claim, so two workers may complete the same job',
     source: 'OptimalBits/bull#308, taskforcesh/bullmq#596',
     injection: replaceQueueMethods((queue) => ({
       work: (handler, options) => queue.work((job) => handler(overlay(job, { held: ALWAYS })), options),
@@ -89,7 +89,7 @@ export const QUEUE_BUGS: readonly QueueBug[] = [
   {
     id: 'queue-claim-ignores-the-pause',
     invariant: 'Q7',
-    breaks: 'a worker trusts its watch to tell it of a pause, and claims without that condition',
+    breaks: 'a worker relies on its watch to learn of a pause, and does not check the pause key when it claims',
     source: SPEC,
     injection: dropConditionsOn(KEYS.paused),
   },
@@ -106,7 +106,7 @@ export const QUEUE_BUGS: readonly QueueBug[] = [
   {
     id: 'queue-wake-up-is-lost',
     invariant: 'Q8',
-    breaks: 'a job joins a group that has room, and nobody is asked to admit it',
+    breaks: 'a job joins a group that has a free slot, but no wake-up is written to admit the job',
     source: SPEC,
     injection: rewriteWrites(({ key, value }) =>
       key.startsWith(KEYS.wakeups) && value.endsWith('"released":0}') ? [] : undefined,
@@ -122,7 +122,7 @@ export const QUEUE_BUGS: readonly QueueBug[] = [
   {
     id: 'queue-callback-ends-the-worker',
     invariant: 'Q10',
-    breaks: 'an error of the option `retry` ends the worker',
+    breaks: 'an error thrown by the `retry` callback stops the worker',
     source: SPEC,
     injection: replaceQueueMethods((queue) => ({ work: (...input) => workUntilRetryThrows(queue, ...input) })),
   },
@@ -138,7 +138,7 @@ export const QUEUE_BUGS: readonly QueueBug[] = [
   {
     id: 'queue-errors-are-not-deleted',
     invariant: 'Q12',
-    breaks: 'the last error of a job stays in the store when the job is over',
+    breaks: 'the last error of a job stays in the store after the job has finished',
     source: SPEC,
     injection: rewriteWrites(({ type, key }) => (type === 'delete' && key.startsWith(KEYS.errors) ? [] : undefined)),
   },

@@ -30,13 +30,13 @@ export interface Attempt {
   readonly sequence: number;
   readonly startedMs: number;
   /**
-   * Whether the lease was revoked or the claimed job was cancelled. The worker cannot know that yet, so the start is
-   * exempt from the invariants.
+   * Whether the lease was revoked or the claimed job was cancelled. The worker cannot have noticed yet, so this start
+   * is exempt from the invariants.
    */
   readonly isZombie: boolean;
   /** When the handler ended, the attempt timed out or the process was killed. */
   endedMs: number | null;
-  /** `aborted` means that the handler returned, but had used its signal, which was aborted. */
+  /** `aborted` means that the handler accessed its signal, and returned after that signal was aborted. */
   result: 'returned' | 'postponed' | 'aborted' | 'threw' | 'timedOut' | 'killed' | null;
   /** What `onEnd` reported. */
   outcome: JobEnd<unknown>['outcome'] | null;
@@ -86,7 +86,8 @@ export class ModelJob {
   /** When the cancellation of the running job was confirmed. */
   cancelledRunningMs: number | null = null;
   /**
-   * An id is used by either the operator or `replace`, never both, so that a call by id has only one possible target.
+   * Who may address this job by its id: the operator or `replace`. Never both, so that a call by id has only one
+   * possible target.
    */
   idUser: 'operator' | 'replace' | null = null;
   /** Whether another job with the same id may exist. */
@@ -101,7 +102,8 @@ export class ModelJob {
   /** Whether a transaction with `job.done` has committed. */
   isCommitted = false;
   /**
-   * The window in which the job's delay ends, by the wall clock of the process that set it, or 0 if there is no delay.
+   * The window in which the job's delay ends, by the wall clock of the process that set the delay. Both bounds are 0 if
+   * there is no delay.
    */
   minDueMs: number;
   maxDueMs: number;
@@ -193,7 +195,7 @@ export class Model {
       const description = JSON.stringify({ id, value }).slice(0, 200);
       throw new Violation(
         'Q1',
-        `The queue presents a job that nobody added in this form: ${description}.`,
+        `The queue returned a job that nobody added in this form: ${description}.`,
         job ?? null,
       );
     }

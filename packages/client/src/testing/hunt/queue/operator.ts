@@ -72,7 +72,7 @@ export class Operator {
     this.#model.isPaused = 'no';
   }
 
-  /** Calls `act` on a random job that is probably in the `likelyState` state. */
+  /** Calls `act` on a random job whose state is probably `likelyState`. */
   async #actOn(likelyState: ListedJob['state'], act: (target: Target) => Promise<void>): Promise<void> {
     const { random, observer } = this.#simulation;
     const snapshot = random.chance(0.3) ? await this.#auditor.snapshot() : null;
@@ -107,8 +107,8 @@ export class Operator {
   }
 
   /**
-   * The observer (a fault-free process whose calls take no virtual time) makes these calls, because the model could not
-   * tell which jobs a slow call affected.
+   * Calls `retryAll` or `discardAll`. The observer (a fault-free process whose calls take no virtual time) makes the
+   * call, because the model could not tell which jobs a slow call affected.
    */
   async #handleAllFailed(): Promise<void> {
     const simulation = this.#simulation;
@@ -175,7 +175,9 @@ export class Operator {
     else job.isPending = true;
   }
 
-  /** Resolves with null if the outcome is unknown. The call must succeed exactly if the job is in one of `states`. */
+  /**
+   * Resolves with null if the outcome is unknown. The call must succeed if and only if the job is in one of `states`.
+   */
   async #call(
     target: Target,
     name: string,

@@ -17,7 +17,7 @@ const UNUSUAL_PAYLOADS: readonly unknown[] = [
 ];
 const MAX_REQUEST_BYTES = DEFAULT_LIMITS.requestBytes;
 const MAX_BATCH = 8;
-/** How often a failed add is retried if the job has an id. */
+/** How many times a failed add is retried if the job has an id. */
 const MAX_RETRIES = 3;
 
 export class Producer {
@@ -56,7 +56,7 @@ export class Producer {
       const isStored = retries === 0 ? 'no' : job.isStored;
       const isAdded = await this.#call([job], isStored === 'no', async () => {
         const { id, isNew } = await this.#process.queue.add(job.value, toAddOptions(job));
-        if (!isNew && isStored === 'no') this.#simulation.violate('Q1', `The new ${job.name} counts as known.`, job);
+        if (!isNew && isStored === 'no') this.#simulation.violate('Q1', `The new ${job.name} was reported as a duplicate.`, job);
         job.id ??= id;
       });
       if (isAdded) break;
@@ -176,7 +176,7 @@ export class Producer {
       for (const job of jobs) {
         simulation.log(`the add of ${job.name} fails with ${code}, outcome ${outcome}`, job);
         if (!isAtomic || outcome !== 'notApplied') continue;
-        if (job.isStored === 'yes') simulation.violate('Q1', `The add of ${job.name} denies that it stored it.`, job);
+        if (job.isStored === 'yes') simulation.violate('Q1', `The add of ${job.name} reported notApplied, but the job was stored.`, job);
         job.isStored = 'no';
       }
       return false;

@@ -12,8 +12,8 @@ const SAMPLE_MS = 200;
 /** The longest time that Q8 lets a ready job wait while a worker is idle. */
 const MAX_READY_MS = 2_000;
 /**
- * A worker's or group's slot counts as free only once this time has passed since its last attempt. That allows eight
- * round trips to refill it.
+ * A worker's or group's slot counts as free only once this time has passed since its last attempt. This allows eight
+ * round trips for refilling the slot.
  */
 const TURNAROUND_MS = 400;
 /** Once a job has waited this long, the checker takes a snapshot to see whether it is claimed. */
@@ -47,9 +47,9 @@ export class ProgressChecker {
   readonly #model: Model;
   readonly #auditor: Auditor;
   #waits = new Map<ModelJob | Group, Wait>();
-  /** Since when each job has been due and not executing. */
+  /** The time since which each job has been due but not executing. */
   #dueSince = new Map<ModelJob, number>();
-  /** Since when each healthy worker has had a free slot. */
+  /** The time since which each healthy worker has had a free slot. */
   #freeSince = new Map<ModelWorker, number>();
   /**
    * For each snapshot, the number of jobs that may have been quarantined (see `queue/quarantine.ts`). Each such job can
@@ -63,7 +63,7 @@ export class ProgressChecker {
     this.#auditor = auditor;
   }
 
-  /** Runs until the run ends. */
+  /** Samples until the simulation ends. */
   async run(): Promise<never> {
     const simulation = this.#simulation;
     for (;;) {
@@ -133,7 +133,7 @@ export class ProgressChecker {
     if (ownGroup?.priority === null || busyGroups.length === 0) return undefined;
     const ownStarts =
       ownGroup === null ? [] : this.#model.jobsInGroup(ownGroup).map(({ attempts }) => attempts.at(-1)?.startedMs ?? 0);
-    // A job added by a clock that is ahead sorts after the jobs that others add within the skew.
+    // A job from a producer whose clock is ahead sorts after the jobs that other producers add within the clock skew.
     const fromMs = Math.max(sinceMs, claimedMs, ...ownStarts) + 2 * this.#simulation.settings.maxSkewMs;
     return busyGroups.find(
       (busy) => busy.group !== ownGroup && busy.group.priority === plan.priority && busy.sinceMs > fromMs,

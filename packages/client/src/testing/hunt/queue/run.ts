@@ -155,7 +155,7 @@ class Run {
       } else if (simulation.nowMs > lastProgressMs + MAX_STALL_MS) {
         throw new Violation(
           'Q8',
-          `The ${first.name} is not over, and no job has started for ${MAX_STALL_MS} ms.`,
+          `The ${first.name} has not finished, and no job has started for ${MAX_STALL_MS} ms.`,
           first,
         );
       }

@@ -77,7 +77,7 @@ export class SafetyChecker {
         );
         if (earlierJobs.length < Math.max(...group.limits)) continue;
         const serials = earlierJobs.map((other) => other.job.serial).join(', ');
-        return this.#violate('Q5', job, `started while earlier jobs of its group were not over: ${serials}`);
+        return this.#violate('Q5', job, `started while earlier jobs of its group were unfinished: ${serials}`);
       }
     }
   }
@@ -135,7 +135,7 @@ export class SafetyChecker {
     });
     if (slotHolders.length < limit) return;
     const serials = slotHolders.map((attempt) => attempt.job.serial).join(', ');
-    this.#violate('Q6', job, `starts beside ${serials}, although the limit is ${limit}`);
+    this.#violate('Q6', job, `starts concurrently with jobs ${serials}, although the limit is ${limit}`);
   }
 
   /**

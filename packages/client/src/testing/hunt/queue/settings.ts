@@ -1,6 +1,6 @@
 /**
- * The settings of one seed. Each seed enables a random subset of the features and faults, because some mask the bugs of
- * others (Groce and others, "Swarm Testing", 2012).
+ * The settings of one seed. Each seed enables a random subset of the features and faults, because some features mask
+ * bugs in others (Groce et al., "Swarm Testing", 2012).
  */
 import type { Priority } from '../../../store/types.ts';
 import type { Random } from './random.ts';
@@ -52,7 +52,7 @@ export interface Settings {
   readonly faults: readonly FaultType[];
   readonly faultPhaseMs: number;
   readonly quietPhaseMs: number;
-  /** Whether requests are encoded for gRPC, which is slower, or passed as to an embedded member. */
+  /** Whether requests are encoded for gRPC, which is slower, or passed directly as for an embedded member. */
   readonly usesGrpc: boolean;
   /** The one-way latency. A round trip takes at most the 50 ms that Q8 assumes. */
   readonly maxLatencyMs: number;
@@ -69,12 +69,14 @@ export interface Settings {
   readonly keyedShare: number;
   /** Duration of jobs that are not slow. */
   readonly maxJobMs: number;
-  /** The number of jobs added before the first worker starts, and how long they wait for it. */
+  /** The number of jobs added before the first worker starts, and how long they wait for that worker. */
   readonly backlog: number;
   readonly backlogAgeMs: number;
   /** The number of `addAll` calls that add the backlog. */
   readonly backlogParts: number;
-  /** Share of the batches whose jobs all belong to one group. Only then does fairness differ from first come, first served. */
+  /**
+   * Share of the batches whose jobs all belong to one group. Only such bursts make fair scheduling differ from FIFO.
+   */
   readonly burstShare: number;
   /** Mean time between two calls of one producer. */
   readonly addEveryMs: number;

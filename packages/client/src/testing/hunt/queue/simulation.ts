@@ -115,7 +115,7 @@ export class Simulation {
     return this.settings.features.includes(feature);
   }
 
-  /** Returns true with this probability, if the settings have the feature. */
+  /** Returns true with the given probability if the feature is enabled, and false otherwise. */
   uses(feature: Feature, probability: number): boolean {
     return this.has(feature) && this.random.chance(probability);
   }
