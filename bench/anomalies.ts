@@ -36,7 +36,7 @@ export function benchAnomalies(): AnomaliesReport {
   const stale = generateTransactions(TRANSACTIONS, 'list-append', true);
   const single = generateSingleOperations(OPERATIONS);
   const rows = [
-    measure('list-append, a quarter of them', quarter, () => checkTransactions(quarter).result),
+    measure('list-append, quarter length', quarter, () => checkTransactions(quarter).result),
     measure('list-append', lists, () => checkTransactions(lists).result),
     measure('list-append, real time', lists, () => checkTransactions(lists, { model: 'strict-serializable' }).result),
     measure('list-append, stale snapshots', stale, () => checkTransactions(stale).result),
@@ -100,6 +100,7 @@ function generateTransactions(count: number, type: 'list-append' | 'register', s
 function generateSingleOperations(count: number): RecordedOperation[] {
   let draws = 0;
   const randomInt = (bound: number): number => scaled(draw(2, 0, 0, draws++), bound);
+  // `at` is the number of log entries that the session's replica has applied.
   const sessions = Array.from({ length: 10 }, () => ({ at: 0, state: new Map<string, number>() }));
   const log: (readonly [string, number])[] = [];
   return Array.from({ length: count }, (_, at): RecordedOperation => {

@@ -115,7 +115,7 @@ export async function benchAsyncMembers(): Promise<AsyncMembersReport> {
 const uniqueTicketsCheck = check('Unique', (history) => {
   const tickets = history.flatMap(({ type, value }) => (type === 'ok' ? [value] : []));
   const isUnique = new Set(tickets).size === tickets.length;
-  return isUnique ? { result: 'valid', sentence: '' } : { result: 'invalid', sentence: 'a ticket was given out twice' };
+  return isUnique ? { result: 'valid', sentence: '' } : { result: 'invalid', sentence: 'a ticket was issued twice' };
 });
 
 function createScenario<Types extends ProtocolTypes>(

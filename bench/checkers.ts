@@ -1,4 +1,4 @@
-/** Compares the speed of the linearizability checker with a plain Wing and Gong search (the peer). */
+/** Compares the speed of the linearizability checker with a baseline ("peer"): a plain Wing and Gong search. */
 import {
   checkLinearizable,
   type HistoryEvent,
@@ -67,7 +67,10 @@ export interface CheckersReport {
   readonly crowded: Measurement;
   /** One history of a million reads and writes, in which every written value is unique. */
   readonly unique: Measurement;
-  /** 100,000 operations on one register, checked incrementally (`streamed`) and as one batch (`atOnce`). */
+  /**
+   * 100,000 operations on one register, checked incrementally (`streamed`) and as one batch (`atOnce`). `mostKept` is
+   * the peak number of records that the incremental checker retained.
+   */
   readonly streamed: Measurement & { readonly mostKept: number };
   readonly atOnce: Measurement;
   /** Ten logs of 50 clients that put, append to and get ten strings. */
@@ -94,7 +97,7 @@ export function benchCheckers(): CheckersReport {
     const answer = wingGong(history, PEER_STEPS);
     const result = answer === null ? 'unknown' : answer ? 'valid' : 'invalid';
     if (answer !== null && result !== verdictList[historyIndex])
-      throw new Error(`history ${historyIndex}: the two do not agree`);
+      throw new Error(`history ${historyIndex}: our checker and Wing and Gong disagree`);
     historyIndex++;
     return result;
   });
@@ -216,9 +219,9 @@ export function formatCheckers(report: CheckersReport): string {
     line('the same by Wing and Gong', manyByPeer, `; ${(manyByPeer.seconds / many.seconds).toFixed(1)} times as long`),
     line('10,000 more by eight clients each', crowded),
     line('1,000,000 operations, unique values', unique),
-    line('100,000 operations at once', atOnce),
+    line('100,000 operations in one batch', atOnce),
     line('100,000 operations streamed', streamed, `; at most ${streamed.mostKept} records kept`),
-    line('10 logs of 50 clients, 10 texts each', texts),
+    line('10 logs of 50 clients, 10 strings each', texts),
     line('the same by Wing and Gong', textsByPeer, formatRatio(textsByPeer, texts)),
     line('10,000 adds to a set', halfSet),
     line('20,000 adds to a set', set, formatRatio(set, halfSet)),

@@ -18,6 +18,7 @@ export interface ComparisonOptions {
   readonly seeds: number;
   /** Number of warm-up rounds before the measured ones. */
   readonly warmUps: number;
+  /** Number of measured rounds. */
   readonly counted: number;
 }
 
@@ -50,6 +51,6 @@ export async function runAlternating<Result>(options: ComparisonOptions): Promis
 function nextMessage(child: ChildProcess): Promise<unknown> {
   return new Promise((resolve, reject) => {
     child.removeAllListeners('exit').once('message', resolve);
-    child.once('exit', () => reject(new Error(`the simulation has ended early: ${child.spawnargs.join(' ')}`)));
+    child.once('exit', () => reject(new Error(`the simulation exited early: ${child.spawnargs.join(' ')}`)));
   });
 }

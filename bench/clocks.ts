@@ -1,7 +1,7 @@
 /**
- * Compares Polder's vector clocks with two npm libraries in one process. Each gets the same clocks in its own format.
- * Results are checked beforehand, and consumed while measuring. Both libraries return 0 for equal and for concurrent
- * clocks.
+ * Compares Polder's vector clocks with two npm libraries in one process. Each library gets the same clocks in its own
+ * format. Results are cross-checked first, and consumed during measurement to prevent dead-code elimination. Both npm
+ * libraries return 0 for equal and for concurrent clocks.
  */
 import { decodeVectorClock, encodeVectorClock, VectorClock } from '@polder/core/clocks';
 import * as thing from '@thi.ng/vclock';
@@ -32,6 +32,7 @@ export interface ClockRow {
   /** Nanoseconds per operation in the fastest round, because other load only ever adds time. */
   readonly polderNs: number;
   readonly vectorclockNs: number;
+  /** The same measurement for `@thi.ng/vclock`. */
   readonly thingNs: number;
 }
 
@@ -110,7 +111,7 @@ function checkLibrariesAgree(pairs: readonly [Counts, Counts][]): void {
     const answers = [sign[x.compare(y)], npm.compare(a, b), thing.compare(a, b)];
     const merged = [x.merge(y), VectorClock.fromJson(npm.merge(a, b)), VectorClock.fromJson(thing.merge(a, b))];
     if (new Set(answers).size !== 1 || new Set(merged.map(String)).size !== 1)
-      throw new Error('the contestants disagree');
+      throw new Error('the libraries disagree');
   }
 }
 

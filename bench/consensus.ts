@@ -99,5 +99,5 @@ export function formatConsensusTable({ rows, load }: ConsensusReport): string {
     formatCompact(p99Ms),
     formatInteger(serverCpuUs),
   ]);
-  return `${markdownTable(head, lines)}\n\nLoad of the machine at the end: ${load.toFixed(1)}`;
+  return `${markdownTable(head, lines)}\n\nFinal load average: ${load.toFixed(1)}`;
 }

@@ -20,10 +20,10 @@ export interface TrialOptions {
   readonly trials: number;
   readonly timing: Partial<RaftTiming> & Pick<RaftTiming, 'heartbeatUs'>;
   readonly rules: RaftRules;
-  /** Network conditions from the crash on. With `slowHeartbeats`, they also apply before it. */
+  /** Network conditions after the crash. With `slowHeartbeats`, they apply before the crash too. */
   readonly network: NetworkConditions;
   readonly slowHeartbeats: boolean;
-  /** Whether two of the four survivors lack different numbers of the last entries, and so cannot be elected. */
+  /** Whether two of the four survivors lag behind (by one and two entries), and so cannot be elected. */
   readonly unequalLogs: boolean;
   /** Time limit for the election in one trial. */
   readonly limitUs: number;
@@ -63,7 +63,7 @@ export function measureDowntimes(options: TrialOptions): Downtimes {
     const downtimeUs = trial.run();
     if (downtimeUs === 'repeat') {
       repeated++;
-      assert(repeated < 20 * options.trials, 'most trials of an election begin with a leader');
+      assert(repeated < 20 * options.trials, 'election trials rarely lose their leader before the crash');
       continue;
     }
     done++;
@@ -158,13 +158,10 @@ class ElectionTrial {
         cluster.restart(id);
       }
     }
-    throw new Error('a calm cluster elects no leader: this benchmark needs a look');
+    throw new Error('a fault-free cluster failed to elect a leader: check the benchmark setup');
   }
 
-  /**
-   * Returns the target last index of each follower: two followers get two more entries, one gets one, and one gets
-   * none.
-   */
+  /** Returns each follower's target last index. The four followers get 2, 2, 1 and 0 more entries. */
   #pickTargetIndexes(leader: number): [number, number][] {
     const lastIndex = this.#cluster.member(leader).status()?.lastIndex ?? 0;
     const followers = this.#shuffle(this.#cluster.ids.filter((id) => id !== leader));
@@ -193,7 +190,7 @@ class ElectionTrial {
 
 /**
  * Returns a message filter that keeps each follower's log at or below its target index. Conflict responses are dropped
- * too. Otherwise the leader would attach the missing entries to every heartbeat, the filter would drop these, and the
+ * too. Otherwise the leader would attach the missing entries to every heartbeat, the filter would drop them, and the
  * follower would time out.
  */
 function createLagFilter(leader: number, maxIndexes: ReadonlyMap<number, number>): Filter {

@@ -1,4 +1,4 @@
-/** The state machine that the benchmark's processes embed: the store, a minimal one, or SQLite. */
+/** The state machine that the benchmark's processes embed: the key-value store, a minimal byte counter, or SQLite. */
 import { randomUUID } from 'node:crypto';
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -13,7 +13,7 @@ export interface Embedded extends Pick<Member, 'events' | 'transferLeadership' |
   write(value: Uint8Array): Promise<unknown>;
   /** Only for SQLite. */
   readonly reads?: Pick<ReplicatedSqlite, 'read'>;
-  /** Only for SQLite: inserts a row with a random key into a table with a second index. */
+  /** Only for SQLite: inserts a row with a random key into a table with a secondary index. */
   readonly writeRandom?: (value: Uint8Array) => Promise<unknown>;
 }
 

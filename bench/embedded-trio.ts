@@ -16,7 +16,7 @@ export interface Trio {
   stop(): Promise<void>;
 }
 
-/** Returns once the member in this process leads. */
+/** Resolves once the member in this process is the leader. */
 export async function startTrio(kind: EmbeddedKind, checkout = ''): Promise<Trio> {
   const addresses = await loopbackMembers(3);
   const members = addresses.map(({ name, id, peerPort }) => ({ name, id, peerPort }));

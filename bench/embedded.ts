@@ -77,7 +77,7 @@ async function measureRows(
     await measureSlice(trio, WARM_UP_CONCURRENCY, plan.warmUpMs);
     const rows: EmbeddedRow[] = [];
     for (const concurrency of plan.concurrency) {
-      progress(`measuring ${kind}, concurrent: ${concurrency}`);
+      progress(`measuring ${kind}, concurrency: ${concurrency}`);
       const slices: Slice[] = [];
       for (let round = 0; round < plan.rounds; round++) {
         slices.push(await measureSlice(trio, concurrency, plan.sliceMs));
@@ -174,7 +174,7 @@ class EtcdPuts {
 export function formatEmbeddedTable({ rows, etcdPutsPerSecond: etcd, load }: EmbeddedReport): string {
   const columns = ['minimal', 'store'];
   const header = [
-    'proposals at once',
+    'concurrency',
     ...columns.map((kind) => `${kind}/s`),
     ...columns.map((kind) => `times etcd: ${kind}`),
     ...columns.map((kind) => `p99 ms: ${kind}`),
@@ -191,14 +191,14 @@ export function formatEmbeddedTable({ rows, etcdPutsPerSecond: etcd, load }: Emb
     ];
   });
   const best = etcd === null ? 'etcd was not measured' : `etcd's best: ${formatInteger(etcd)} puts/s`;
-  return `${markdownTable(header, lines)}\n\n${best}. Load of the machine at the end: ${load.toFixed(1)}`;
+  return `${markdownTable(header, lines)}\n\n${best}. Final load average: ${load.toFixed(1)}`;
 }
 
 export function formatEmbedded(report: EmbeddedReport): string {
   const { valueBytes, rounds, sliceMs, etcdPutsPerSecond: etcd } = report;
   const lines = [
     `3 members, ${valueBytes} B values, ${rounds} x ${sliceMs} ms of each row, medians; proposer and leader are one process`,
-    'what     concurrent  proposals/s    p50 ms    p99 ms  leader µs  followers µs  of etcd’s best',
+    'kind     concurrent  proposals/s    p50 ms    p99 ms  leader µs  followers µs  of etcd’s best',
   ];
   for (const row of report.rows) {
     const cells = [
@@ -215,10 +215,10 @@ export function formatEmbedded(report: EmbeddedReport): string {
   }
   lines.push(
     etcd === null
-      ? 'NO PEER: etcd is not on PATH. Install etcd and run again.'
+      ? 'NO BASELINE: etcd is not on PATH. Install etcd and run again.'
       : `etcd ${report.etcdVersion}: ${etcd.toFixed(0)} puts/s, its best of ${ETCD_CALLERS.join(' and ')} callers over 16 connections`,
   );
   if (report.memoryFileSystem)
-    lines.push('The data lay in memory: fsync was free. Set TMPDIR to a directory on a disk.');
+    lines.push('The data was on tmpfs, where fsync is free. Set TMPDIR to a directory on a disk.');
   return lines.join('\n');
 }

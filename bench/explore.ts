@@ -1,7 +1,7 @@
 /**
- * How fast exploration is, and what a state costs: `npm run bench -- explore`.
+ * Measures model-checking speed and memory per state: `npm run bench -- explore`.
  *
- * With bounds of its own, for scopes too large for a test, told as they go on; Ctrl-C ends one with a summary:
+ * Run this file directly for bounds that are too large for a test. It prints progress, and a summary on Ctrl-C:
  *
  *   node bench/explore.ts --timeouts 3 --proposals 1 --max-states 20000000
  *   node bench/explore.ts --timeouts 2 --crashes 1 --delayed
@@ -74,7 +74,7 @@ function toReport<State, Action>(
 }
 
 export function formatExplore(reports: readonly ExploreReport[]): string {
-  return ['exploration: one thread, properties judged in every state', ...reports.map(format)].join('\n');
+  return ['exploration: one thread, properties checked in every state', ...reports.map(format)].join('\n');
 }
 
 function format(report: ExploreReport): string {
@@ -83,7 +83,7 @@ function format(report: ExploreReport): string {
   return [
     `  ${report.name}: ${end}`,
     `    ${states} states, ${transitions} transitions, depth ${depth}, in ${seconds.toFixed(1)} s`,
-    `    ${Math.round(statesPerSecond)} states/s, ${bytesPerState.toFixed(1)} bytes a state to know it again`,
+    `    ${Math.round(statesPerSecond)} states/s, ${bytesPerState.toFixed(1)} bytes per visited state`,
   ].join('\n');
 }
 
@@ -137,7 +137,7 @@ async function main(): Promise<void> {
   console.log(format(toReport(`Raft within ${JSON.stringify(bounds)}`, exploration, performance.now() - startMs)));
   const { locals, steps } = model.computed;
   const residentMb = Math.round(process.memoryUsage().rss / 2 ** 20);
-  console.log(`    ${locals} states of single members, ${steps} steps of them; ${residentMb} MiB resident`);
+  console.log(`    ${locals} per-member states, ${steps} per-member transitions; ${residentMb} MiB resident`);
   for (const line of exploration.violation?.described ?? []) console.log(`    ${line}`);
   if (exploration.violation !== null) process.exitCode = 1;
 }

@@ -1,11 +1,13 @@
 /**
- * Figure 16 of "In Search of an Understandable Consensus Algorithm" (Ongaro and Ousterhout, extended version, §9.3) on
- * Polder's Raft and simulator: how long five servers are without a leader after theirs crashed, by election timeout.
+ * Reproduces Figure 16 of "In Search of an Understandable Consensus Algorithm" (Ongaro and Ousterhout, extended
+ * version, §9.3) with Polder's Raft and simulator: the downtime of five servers after a leader crash, by election
+ * timeout.
  *
- * As in the paper: 1,000 trials a line (100 without randomness), the leader crashes at a random moment of its heartbeat
- * interval, which is half of the least timeout, after a heartbeat that reached all at once; the logs differ, so that
- * two of the four that remain cannot be elected; no pre-vote. The broadcast time of about 15 ms, which the paper
- * ascribes to storage (§5.6), is in the messages of the election. Heartbeats write nothing and are quick.
+ * The setup follows the paper. Each curve has 1,000 trials (100 for a fixed timeout), and pre-vote is off. The
+ * heartbeat interval is half the minimum timeout. After a heartbeat has reached all followers simultaneously, the
+ * leader crashes at a random point in the interval. The logs differ, so that two of the four survivors cannot be
+ * elected. The broadcast time of about 15 ms, which the paper ascribes to storage (§5.6), is modelled as latency of
+ * election messages. Heartbeats need no disk write, so they stay fast.
  */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { RAFT_RULES } from '@polder/core';
@@ -23,6 +25,7 @@ import {
 interface Range {
   readonly fromMs: number;
   readonly toMs: number;
+  /** The result reported in the paper, if any. */
   readonly published: string;
 }
 
@@ -60,6 +63,7 @@ export interface Summary {
   readonly p99Ms: number | null;
   readonly worstMs: number | null;
   readonly unfinished: number;
+  /** Number of trials that had to be rerun. */
   readonly repeated: number;
 }
 
@@ -164,7 +168,7 @@ function buildFigureChart(lines: readonly Line[]): CumulativeChart {
   return {
     title: 'Time without a leader after the leader crashed',
     subtitle:
-      'Five servers, 1,000 trials a line (100 for 150–150 ms); part of the trials in which a new leader was elected by then.',
+      'Five servers, 1,000 trials per line (100 for 150–150 ms); cumulative share of trials that elected a new leader.',
     description:
       'The Raft paper’s Figure 16 from Polder’s simulator: the more random the timeouts, the sooner a leader is elected.',
     panels: [
@@ -177,7 +181,7 @@ function buildFigureChart(lines: readonly Line[]): CumulativeChart {
           { ms: 513, fraction: 1, text: 'paper: worst 513 ms', line: 4, side: 'above' },
         ],
       }),
-      panel('Shorter timeouts: sooner, until messages take as long', [...lines.slice(TOP.length), ...top.slice(-1)], {
+      panel('Shorter timeouts: faster elections, until latency dominates', [...lines.slice(TOP.length), ...top.slice(-1)], {
         fromMs: 8,
         toMs: 1_000,
         anchors: [
@@ -194,12 +198,12 @@ function buildFigureChart(lines: readonly Line[]): CumulativeChart {
 function buildDefaultsChart(lines: readonly Line[]): CumulativeChart {
   return {
     title: 'Polder’s default timeouts: time without a leader after a crash',
-    subtitle: 'Five members, timeouts of 1 to 2 s, a heartbeat every 100 ms, pre-vote; 1,000 crashes a line.',
+    subtitle: 'Five members, timeouts of 1 to 2 s, a heartbeat every 100 ms, pre-vote; 1,000 crashes per line.',
     description:
       'With a quiet network, with lost messages, with slow messages, and with members whose logs are behind.',
     panels: [
       {
-        title: 'Part of the crashes after which a new leader was elected by then',
+        title: 'Cumulative share of trials that elected a new leader',
         lines,
         anchors: [],
         fromMs: 800,
@@ -233,7 +237,7 @@ export function formatElections(report: ElectionsReport): string {
     row(['election timeouts', 'median', 'mean', 'worst']),
     ...report.figure.map(line),
     '',
-    'The same, median and worst, when heartbeats are as slow as votes, and with pre-vote, as Polder runs',
+    'The same, median and worst, when heartbeats are as slow as votes, and with pre-vote, which is Polder’s default',
     row(['election timeouts', 'figure', '', 'slow', '', 'pre-vote', '']),
     ...variantRows,
     '',
@@ -242,6 +246,6 @@ export function formatElections(report: ElectionsReport): string {
     ...report.defaults.map(({ name, medianMs, p99Ms, worstMs }) =>
       row([name, ...[medianMs, p99Ms, worstMs].map(formatMs)]),
     ),
-    `Trials done again because a timeout ran out before the crash: ${report.figure.reduce((sum, { repeated }) => sum + repeated, 0)}`,
+    `Trials rerun because a timeout expired before the crash: ${report.figure.reduce((sum, { repeated }) => sum + repeated, 0)}`,
   ].join('\n');
 }

@@ -56,7 +56,7 @@ const leaseKey = (n: number): Uint8Array => encoder.encode(`/registry/leases/kub
 
 class ApiServer {
   readonly faults: string[] = [];
-  /** Requests that timed out. An overloaded machine causes them too. */
+  /** Requests that failed or timed out, possibly just because the machine is overloaded. */
   readonly failures: string[] = [];
   readonly durations = new Map<string, number[]>();
   readonly #client: EtcdClient;
@@ -142,7 +142,7 @@ class ApiServer {
   #check({ key, modRevision }: KeyValue, revision: bigint, seen: Set<string>): void {
     const name = Buffer.from(key).toString();
     if (modRevision > revision) this.faults.push(`list: ${name} is newer than the revision of the list`);
-    if (seen.has(name)) this.faults.push(`list: ${name} came twice`);
+    if (seen.has(name)) this.faults.push(`list: ${name} was listed twice`);
     seen.add(name);
   }
 
@@ -216,7 +216,7 @@ class Watch {
     try {
       for await (const bytes of client.stream('/etcdserverpb.Watch/Watch', message, { signal, metadata }))
         this.#onResponse(decodeWatchResponse(bytes));
-      if (!signal.aborted) this.#faults.push('watch: ended by itself');
+      if (!signal.aborted) this.#faults.push('watch: ended unexpectedly');
     } catch (error) {
       this.#faults.push(`watch: ${String(error)}`);
     }
@@ -231,7 +231,7 @@ class Watch {
       this.revision = revision;
     }
     this.events += events.length;
-    if (events.length === 0 && (header?.revision ?? 0n) < this.revision) this.#faults.push('watch: progress went back');
+    if (events.length === 0 && (header?.revision ?? 0n) < this.revision) this.#faults.push('watch: progress regressed');
   }
 }
 
@@ -272,7 +272,7 @@ export async function benchKubernetes(
   if (incompleteWatches.length > 0)
     server.faults.push(`${incompleteWatches.length} watches did not report exactly ${podChanges} changes`);
   const silent = idle.filter((watch) => watch.progress === 0 || watch.events > 0);
-  if (silent.length > 0) server.faults.push(`${silent.length} idle watches got no progress notification, or events`);
+  if (silent.length > 0) server.faults.push(`${silent.length} idle watches either got events or got no progress notification`);
   const residentBytesAfter = cluster.residentBytes();
   stop.abort();
   await Promise.all(running);

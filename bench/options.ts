@@ -66,7 +66,7 @@ export function parseOptions(args: readonly string[]): { parts: string[]; option
 
 function parseNumber(flag: string, text: string, max: number): number {
   const value = Number(text);
-  if (text.trim() === '' || !(value >= 0 && value <= max)) throw new Error(`${flag} is a number up to ${max}`);
+  if (text.trim() === '' || !(value >= 0 && value <= max)) throw new Error(`${flag} must be a number from 0 to ${max}`);
   return value;
 }
 
@@ -77,6 +77,6 @@ export function selectNames<Name extends string>(
   flag: string,
 ): Name[] {
   const unknownName = requestedNames.find((name) => !validNames.some((each) => each === name));
-  if (unknownName !== undefined) throw new Error(`${flag} is one of ${validNames.join(', ')}, not ${unknownName}`);
+  if (unknownName !== undefined) throw new Error(`${flag} must be one of ${validNames.join(', ')}, not ${unknownName}`);
   return validNames.filter((each) => requestedNames.length === 0 || requestedNames.includes(each));
 }

@@ -22,7 +22,7 @@ interface Store {
   readonly ars: Latency;
   /** 99.9th percentiles. */
   readonly rows: readonly Row[];
-  /** With R = W = 1, the probability in percent of reading a write this long after its acknowledgement. */
+  /** With R = W = 1, the probability in percent that a read sees a write `afterMs` after its acknowledgement. */
   readonly seen: readonly (readonly [afterMs: number, percent: number])[];
 }
 
@@ -100,6 +100,7 @@ const STORES: readonly Store[] = [
 interface Figure {
   readonly published: number;
   readonly ours: number;
+  /** Whether our value is within tolerance of the published one. */
   readonly within: boolean;
 }
 
@@ -123,6 +124,7 @@ export interface PbsReport {
   readonly trials: number;
   readonly stores: readonly PbsStore[];
   readonly figures: number;
+  /** Number of figures that are within tolerance. */
   readonly within: number;
 }
 
@@ -174,7 +176,7 @@ export function formatPbs({ trials, stores, figures, within }: PbsReport): strin
     }
     for (const { afterMs, published, ours, within: isWithin } of seen) {
       const difference = `${ours >= published ? '+' : ''}${(ours - published).toFixed(1)} points`;
-      const verdict = isWithin ? '' : '  NOT WITHIN';
+      const verdict = isWithin ? '' : '  OUT OF TOLERANCE';
       lines.push(`    seen ${afterMs} ms after, R=W=1: ${published} %, ${ours.toFixed(1)} %, ${difference}${verdict}`);
     }
   }
@@ -192,5 +194,5 @@ export function formatPbs({ trials, stores, figures, within }: PbsReport): strin
 function formatFigure({ published, ours, within }: Figure): string {
   const difference =
     published === 0 ? '' : ` ${ours >= published ? '+' : ''}${(100 * (ours / published - 1)).toFixed(0)} %`;
-  return `${published} → ${ours.toFixed(2)}${difference}${within ? '' : ' NOT WITHIN'}`;
+  return `${published} → ${ours.toFixed(2)}${difference}${within ? '' : ' OUT OF TOLERANCE'}`;
 }

@@ -10,7 +10,7 @@ const ROWS: Readonly<Record<Row, { readonly title: string; readonly seeds: numbe
   paxos: { title: 'general search of Multi-Paxos', seeds: 3 },
   pbft: { title: 'general search of PBFT', seeds: 8 },
   registers: { title: 'general search of the registers', seeds: 2 },
-  production: { title: 'Raft with production’s timeouts', seeds: 4 },
+  production: { title: 'Raft with production timeouts', seeds: 4 },
   idle: { title: 'idle Raft cluster', seeds: 5 },
 };
 
@@ -59,7 +59,7 @@ function computeSpeed(slices: readonly Slice[]): Speed {
 }
 
 export function formatSimulator(report: readonly Measurement[]): string {
-  const heading = 'simulator with invariants at every step and histories judged, per second of processor time:';
+  const heading = 'simulator with invariants at every step and history checks, per second of processor time:';
   return [heading, ...report.map(formatLine)].join('\n');
 }
 

@@ -18,11 +18,9 @@ import type { BenchOptions } from './options.ts';
 const CALLERS = [1, 16, 64] as const;
 
 export interface SqliteReport {
-  /**
-   * The name of the baseline. In each row, `what` names the workload, and `timesPlain` is the throughput as a ratio to
-   * this baseline.
-   */
+  /** The name of the baseline. */
   readonly other: string;
+  /** `what` names the workload. `timesPlain` is its throughput relative to the baseline. */
   readonly rows: readonly { readonly what: string; readonly perSecond: number; readonly timesPlain: number }[];
   readonly memoryFileSystem: boolean;
   readonly load: number;
@@ -42,7 +40,7 @@ async function transactionsPerSecond(trio: Trio, callers: number, forMs: number)
 function requireSqliteOperations({
   leader: { reads, writeRandom },
 }: Trio): Required<Pick<Embedded, 'reads' | 'writeRandom'>> {
-  if (reads === undefined || writeRandom === undefined) throw new Error('this member runs SQLite');
+  if (reads === undefined || writeRandom === undefined) throw new Error('expected a member that runs SQLite');
   return { reads, writeRandom };
 }
 
@@ -73,7 +71,7 @@ const WORKLOADS: readonly Workload[] = [
   ),
 ];
 
-/** With `--against`, it compares with the replicated SQLite of that checkout instead. */
+/** With `--against`, the baseline is that checkout's replicated SQLite instead of a local database. */
 export async function benchSqlite(
   progress: (line: string) => void,
   quick: boolean,
@@ -172,7 +170,7 @@ export function formatSqliteTable({ other, rows, load }: SqliteReport): string {
     formatCompact(timesPlain),
   ]);
   const table = markdownTable(['', 'per second', `times ${other}`], lines);
-  return `${table}\n\nLoad of the machine at the end: ${load.toFixed(1)}`;
+  return `${table}\n\nFinal load average: ${load.toFixed(1)}`;
 }
 
 export function formatSqlite(report: SqliteReport): string {
@@ -180,6 +178,6 @@ export function formatSqlite(report: SqliteReport): string {
     [what.padEnd(32), perSecond.toFixed(0).padStart(10), `x${timesPlain.toFixed(2)}`.padStart(8)].join(''),
   );
   if (report.memoryFileSystem)
-    lines.push('The data lay in memory: fsync was free. Set TMPDIR to a directory on a disk.');
+    lines.push('The data was on tmpfs, where fsync is free. Set TMPDIR to a directory on a disk.');
   return [`3 members, as a ratio to ${report.other}`, ...lines].join('\n');
 }

@@ -48,12 +48,12 @@ export async function benchStorage(progress: (line: string) => void): Promise<St
   const nodeFlags = [`--max-old-space-size=${heapMib}`];
   const cluster = await Cluster.start({ name: 'polder', members: 1, nodeFlags });
   const [member] = cluster.members;
-  if (member === undefined) throw new Error('one member was started');
+  if (member === undefined) throw new Error('the cluster has no member');
   progress(`filling ${keys} keys of ${VALUE_BYTES} bytes`);
   const startedMs = performance.now();
   const whileFilled = await measurePeakMemory(member, () => fill(member, keys, progress));
   const fillMs = performance.now() - startedMs;
-  progress('killing and starting again');
+  progress('killing and restarting the member');
   await killMember(member);
   const restartedMs = performance.now();
   cluster.startMember(member);
@@ -81,15 +81,15 @@ export async function benchStorage(progress: (line: string) => void): Promise<St
 export function formatStorage(report: StorageReport): string {
   const formatMib = (bytes: number): string => `${(bytes / 1024 / 1024).toFixed(0)} MiB`;
   const formatMemory = ({ anonymousBytes, fileBytes }: Memory): string =>
-    `${formatMib(anonymousBytes)} its own, ${formatMib(fileBytes)} pages of files`;
+    `${formatMib(anonymousBytes)} anonymous, ${formatMib(fileBytes)} file-backed`;
   return [
     `${formatMib(report.dataBytes)} in ${report.keys} keys, one member, heap limited to ${formatMib(report.heapLimitBytes)}`,
     `filled        ${(report.fillMs / 1_000).toFixed(1)} s, ${report.putsPerSecond.toFixed(0)} puts/s by ${CALLERS} callers`,
-    `memory then   at most ${formatMemory(report.whileFilled)}`,
+    `peak memory   ${formatMemory(report.whileFilled)}`,
     `on disk       store ${formatMib(report.storeBytes)}, log ${formatMib(report.logBytes)}`,
     `restart       ${(report.restartMs / 1_000).toFixed(2)} s from kill -9 to the first acknowledged write`,
-    `reads         ${report.readUs.toFixed(0)} us each, at random, one after the other`,
-    `memory then   ${formatMemory(report.restarted)}`,
+    `reads         ${report.readUs.toFixed(0)} us each, random keys, sequential`,
+    `final memory  ${formatMemory(report.restarted)}`,
   ].join('\n');
 }
 

@@ -33,6 +33,7 @@ export type QueueSubject = 'polder' | 'bullmq';
 export interface JobBatch {
   readonly queue: string;
   readonly jobs: number;
+  /** The concurrency. */
   readonly atOnce: number;
 }
 
@@ -81,11 +82,11 @@ export interface QueueCommands {
   readonly disconnect: { readonly given: null; readonly answer: true };
   /** Returns the size of the stored data including its history, or null if the server keeps no history. */
   readonly storedBytes: { readonly given: null; readonly answer: number | null };
-  /** Polder only. Starts this many queues with one worker each, and responds once every worker has completed a job. */
+  /** Polder only. Starts N queues with one worker each, and responds once every worker has completed a job. */
   readonly startQueues: { readonly given: number; readonly answer: Timing };
-  /** Polder only. Starts workers, and a producer that adds this many jobs a second. */
+  /** Polder only. Starts workers, and a producer that adds N jobs per second. */
   readonly startFlow: { readonly given: number; readonly answer: true };
-  /** Responds after this many milliseconds. */
+  /** Responds after the given number of milliseconds. */
   readonly idle: { readonly given: number; readonly answer: Timing };
   readonly usage: { readonly given: null; readonly answer: Usage };
 }
@@ -93,7 +94,7 @@ export interface QueueCommands {
 export type RequestOf<Command> = Command extends { readonly given: infer Value } ? Value : never;
 export type ResponseOf<Command> = Command extends { readonly answer: infer Value } ? Value : never;
 
-/** Executes the benchmark's commands in a client's process, which exits with the benchmark. */
+/** Executes the benchmark's commands in a client process. The process exits when the benchmark does. */
 export function serveCommands<CommandMap>(
   handlers: {
     [Type in keyof CommandMap]: (request: RequestOf<CommandMap[Type]>) => Promise<ResponseOf<CommandMap[Type]>>;

@@ -1,4 +1,4 @@
-/** Measures the hand-over latency of a lock between two processes, when the next holder already waits. */
+/** Measures the hand-over latency of a lock between two processes, when the next holder is already waiting. */
 
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -18,6 +18,7 @@ const SETTLE_MS = 50;
 export interface LocksRow {
   readonly subject: 'polder' | 'etcdctl lock';
   readonly medianMs: number;
+  /** The maximum latency. */
   readonly mostMs: number;
 }
 
@@ -47,7 +48,7 @@ export async function benchLocks(
   if (spawnSync('etcdctl', ['version']).status === 0) {
     const startEtcdctlContender = (): Contender => startEtcdctlLock(endpoint, 'locks/etcdctl');
     rows.push(toRow('etcdctl lock', await measureHandOvers(store, 'locks/etcdctl', rounds, startEtcdctlContender)));
-  } else progress('client: etcdctl is not on PATH, so nothing is compared with its locks (Debian: etcd-client)');
+  } else progress('client: etcdctl is not on PATH, so the comparison with etcdctl lock is skipped (Debian: etcd-client)');
   await Promise.all([firstClient.stop(), secondClient.stop(), store.close()]);
   return rows;
 }
@@ -78,7 +79,7 @@ async function measureHandOvers(
 async function waitUntilQueued(store: RemoteStore, name: string): Promise<void> {
   const endMs = performance.now() + LIMIT_MS;
   while ((await store.range({ prefix: `${name}/` })).entries.length < 2) {
-    if (performance.now() > endMs) throw new Error(`nobody waits for the lock ${name}`);
+    if (performance.now() > endMs) throw new Error(`no contender queued for the lock ${name}`);
     await sleep(SETTLE_MS);
   }
   await sleep(SETTLE_MS);

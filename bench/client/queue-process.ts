@@ -29,7 +29,7 @@ interface WorkerPool {
 interface Library {
   add(queue: string): Promise<unknown>;
   addMany(queue: string, count: number): Promise<unknown>;
-  /** Resolves when the store has recorded all completions, with a function that stops the worker. */
+  /** Runs a worker until the store has recorded all completions. Resolves with a function that stops the worker. */
   work(jobs: JobBatch): Promise<() => Promise<unknown>>;
   addBacklog(backlog: Backlog): Promise<unknown>;
   connectWorkers(backlog: Backlog): Promise<WorkerPool>;

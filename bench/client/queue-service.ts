@@ -13,7 +13,7 @@ const PAYLOAD = 'v'.repeat(970);
 let jobsAdded = 0;
 let jobsDone = 0;
 
-/** Starts a worker on each of `count` new queues, over one connection. Resolves when each has done a job. */
+/** Starts a worker on each of `count` new queues, over one connection. Resolves once each has run a job. */
 export async function startQueues(endpoints: readonly string[], count: number): Promise<void> {
   const store = await connect(endpoints, { timeout: '30s' });
   const startQueue = (index: number): Promise<void> =>

@@ -20,7 +20,7 @@ const PERIODS = 5;
 const SAMPLE_INTERVAL_MS = 5_000;
 
 interface Sample extends Usage {
-  /** Data and history, as the quota counts them. */
+  /** Size of data and history, as counted against the storage quota. */
   readonly storedBytes: number;
   /** Disk usage, averaged over the members. */
   readonly diskBytes: number;
@@ -98,6 +98,6 @@ export function formatQueueSoakTable({ load, periods }: SoakReport): string {
     ),
     (peaks.retainedBytes / 1e6).toFixed(1),
   ]);
-  const note = `${JOBS_PER_SECOND} jobs of 1 kB a second, retention ${RETENTION}; peaks of each period; load ${load.toFixed(1)}`;
+  const note = `${JOBS_PER_SECOND} jobs/s of 1 kB each, retention ${RETENTION}; peaks of each period; load ${load.toFixed(1)}`;
   return `${markdownTable(head, rows)}\n\n${note}`;
 }

@@ -60,7 +60,7 @@ export async function benchQueues(
 ): Promise<QueuesReport> {
   const selection = selectShapes(options);
   const version = redisVersion();
-  if (version === null) progress('client: redis-server is not on PATH, so BullMQ is left out (Debian: redis-server)');
+  if (version === null) progress('client: redis-server is not on PATH, so BullMQ is skipped (Debian: redis-server)');
   const contenders = await startComparedQueues(version !== null);
   const workers = await benchWorkers(contenders, selection, progress, quick);
   const isFiltered = options.shapes.length + options.jobMs.length > 0;
@@ -83,7 +83,7 @@ async function benchOneWorker(
   await measureRow('warm', MAX_CONCURRENCY, 0, 1);
   const rows: QueueRow[] = [];
   for (const atOnce of JOBS_BY_CONCURRENCY.keys()) {
-    progress(`client: queue, jobs at once: ${atOnce}`);
+    progress(`client: queue, concurrency: ${atOnce}`);
     rows.push(await measureRow(`at-once-${atOnce}`, atOnce, 0, plan.rounds));
   }
   const backlog: BacklogRow[] = [];

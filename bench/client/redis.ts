@@ -36,7 +36,7 @@ export class Redis {
     const redis = new Redis(await freePort());
     await new Promise<void>((resolve, reject) => {
       let output = '';
-      const fail = (): void => reject(new Error(`Redis does not serve\n${output}`));
+      const fail = (): void => reject(new Error(`Redis failed to start\n${output}`));
       setTimeout(fail, START_TIMEOUT_MS).unref();
       redis.#child.once('exit', fail).stdout?.on('data', (chunk: Buffer) => {
         output = (output + chunk.toString()).slice(-2_000);

@@ -39,7 +39,7 @@ function buildTables({ calls, watches, locks, queues }: ClientReport): Table[] {
   return [
     [['operation', 'callers', ...subjects], ...calls.map(formatCallsRow)],
     [['watched keys', '', 'all watched, ms', 'memory, MB', 'all have an event, ms'], ...watches.map(formatWatchesRow)],
-    [['lock', 'median ms', 'most'], ...locks.map(formatLocksRow)],
+    [['lock', 'median ms', 'max'], ...locks.map(formatLocksRow)],
     ...(queues === null ? [] : buildQueueTables(queues)),
   ].filter((table) => table.length > 1);
 }
@@ -51,7 +51,7 @@ function buildQueueTables({ subjects, workers, rows, backlog }: QueuesReport): T
   return [
     [WORKERS_HEAD, ...workers.map(formatWorkersRow)],
     [
-      ['jobs at once', 'other jobs waiting', ...head],
+      ['concurrency', 'other jobs waiting', ...head],
       ...rows.map(({ atOnce, waiting, measured }) => [
         String(atOnce),
         formatInteger(waiting),
@@ -116,19 +116,19 @@ function formatNotes({ etcdVersion, queues, load, seconds }: ClientReport): stri
 
 function formatQueueNotes({ redisVersion }: QueuesReport): string[] {
   const ours =
-    'polder: three members. An added job is on the disks of two, and outlives the loss of any one machine. ' +
-    'It runs at least once; what it writes to the store together with its end is written exactly once.';
+    'polder: three members. An added job is durable on two of them, and survives the loss of any one machine. ' +
+    'It runs at least once; store writes that commit with its completion are applied exactly once.';
   const theirs =
     redisVersion === null
       ? 'bullmq: not measured, because redis-server is not on PATH. Install it (Debian: redis-server) and run again.'
-      : `bullmq: one Redis ${redisVersion} that syncs each write. An added job outlives a restart, but not the loss ` +
+      : `bullmq: one Redis ${redisVersion} that syncs each write. An added job survives a restart, but not the loss ` +
         'of that disk. It runs at least once.';
   return [
     ours,
     theirs,
     `Targets for a job of 1 kB: at most ${MAX_BYTES_READ_WITH_16_WORKERS / 1_000} kB read with 16 workers, and ` +
       `${MAX_HISTORY_BYTES / 1_000} kB of history.`,
-    'CPU in the rows of workers: to do one job. In the others: of client and servers together, to add it and to do it.',
+    'CPU per job: processing only in the worker table; elsewhere adding plus processing, on client and servers.',
   ];
 }
 

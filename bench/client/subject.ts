@@ -16,7 +16,7 @@ export class SubjectProcess<CommandMap = Commands> {
     const [command, args] = tiedToParent(process.execPath, [file, subject, endpoint]);
     this.#child = spawn(command, args, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'], serialization: 'advanced' });
     this.#exitRejection = once(this.#child, 'exit').then(() => {
-      throw new Error(`the process of the client "${subject}" has ended`);
+      throw new Error(`the process of the client "${subject}" exited`);
     });
     this.#exitRejection.catch(() => undefined);
     track(this);
@@ -35,7 +35,7 @@ export class SubjectProcess<CommandMap = Commands> {
     return client;
   }
 
-  /** Sends a command. Only one may be in flight. */
+  /** Sends a command. Only one command may be in flight at a time. */
   send<Type extends keyof CommandMap>(
     type: Type,
     request: RequestOf<CommandMap[Type]>,

@@ -19,7 +19,7 @@ export interface WatchesRow {
   /** Time until the server has registered all watches, or null after a timeout. */
   readonly watchedMs: number | null;
   readonly residentMb: number;
-  /** Time from the first put until each watch has had its event, or null after a timeout. */
+  /** Time from the first put until every watch has received its event, or null after a timeout. */
   readonly heardMs: number | null;
 }
 

@@ -32,7 +32,7 @@ const workload = direct('notes', 'none', ({ draw, fresh }) => {
 const written = check('Written', (history) => {
   const values = new Set(history.flatMap(({ type, value }) => (type === 'invoke' ? [value] : [])));
   const isValid = history.every(({ type, value }) => type !== 'ok' || values.has(value));
-  return { result: isValid ? 'valid' : 'invalid', sentence: isValid ? '' : 'a note was read that nobody wrote' };
+  return { result: isValid ? 'valid' : 'invalid', sentence: isValid ? '' : 'a read returned a note that was never written' };
 });
 const notes = scenario({ replicas })
   .workload(workload)

@@ -20,7 +20,7 @@ const LARGE_ROUNDS = 3;
  */
 const FULL = { starts: 3, rounds: 6, sliceMs: 700 } as const;
 const QUICK = { starts: 1, rounds: 3, sliceMs: 700 } as const;
-/** The warm-up alternates too, because V8 shrinks the heap of a process that is idle for long. */
+/** Warm-up rounds alternate too, because V8 shrinks the heap of a process that stays idle for long. */
 const WARM_UP = { rounds: 7, sliceMs: 1_000 } as const;
 /**
  * The plan for a single caller. That caller uses a different connection in each round, the leader responds much faster
@@ -48,7 +48,7 @@ export async function benchAgainst(
   quick: boolean,
   { against, rows }: BenchOptions,
 ): Promise<AgainstReport> {
-  if (against === null) throw new Error('name the other checkout: --against CHECKOUT');
+  if (against === null) throw new Error('Specify the other checkout with --against CHECKOUT.');
   const plan = quick ? QUICK : FULL;
   const checkouts = [undefined, against] as const;
   const [loads, times]: [AgainstReport['loads'][number][], AgainstReport['times'][number][]] = [[], []];
@@ -94,7 +94,7 @@ function measureSmallValues(checkouts: Checkouts, plan: Plan): Promise<Slices> {
         // An extra warm-up: single-request batches take a code path that V8 has not optimized yet.
         if (callers === 1) await measure(loads, operation, callers, plan);
         const slices = await measure(loads, operation, callers, callers === 1 ? SINGLE_CALLER : plan);
-        rows.set(`${operation}, 256 B, ${callers} at once`, slices);
+        rows.set(`${operation}, 256 B, ${callers} in flight`, slices);
       }
     }
     return rows;
@@ -111,7 +111,7 @@ function measureLargeValues(checkouts: Checkouts, valueBytes: number, plan: Plan
     }
     await measure(loads, 'put', LARGE_CALLERS, WARM_UP);
     const pair = await measure(loads, 'put', LARGE_CALLERS, { rounds: LARGE_ROUNDS, sliceMs: 3 * plan.sliceMs });
-    return new Map([[`put, ${valueBytes / 1_024} KiB, ${LARGE_CALLERS} at once`, pair]]);
+    return new Map([[`put, ${valueBytes / 1_024} KiB, ${LARGE_CALLERS} in flight`, pair]]);
   });
 }
 
@@ -160,7 +160,7 @@ async function measureLatencies(checkouts: Checkouts, { rounds }: Plan): Promise
   };
   const times = [
     {
-      title: 'longest wait of a put beside 2,000 puts and 1,000 watches',
+      title: 'max put latency during 2,000 puts with 1,000 watches',
       ms: await measureMedianMs(3 * rounds, measureWatchedPuts),
     },
     { title: 'restart of a single member', ms: await measureMedianMs(rounds, (subject) => subject.restart()) },
@@ -181,6 +181,6 @@ export function formatAgainstTable({ loads, times, load }: AgainstReport): strin
   return [
     ...(loads.length > 0 ? [markdownTable(['', 'this/s', 'other/s', 'throughput', 'p99', 'CPU'], loadRows)] : []),
     ...(times.length > 0 ? [markdownTable(['', 'this ms', 'other ms', 'ratio'], timeRows)] : []),
-    `Load of the machine at the end: ${load.toFixed(1)}`,
+    `Final load average: ${load.toFixed(1)}`,
   ].join('\n\n');
 }

@@ -1,6 +1,6 @@
 /**
- * Starts the stores under test. A `Cluster` is a `ProcessCluster` that waits until it acknowledges puts, and reports
- * its resource use.
+ * Starts the stores under test. `Cluster` extends `ProcessCluster` with a readiness check (every member acknowledges a
+ * put) and with resource usage figures.
  */
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -32,7 +32,7 @@ export type StoreName = ComparedStore | 'antietcd';
 export interface ClusterOptions extends PolderProgramOptions {
   readonly name: StoreName;
   readonly members: number;
-  /** Returns whether the member has acknowledged a put. Default: over gRPC. */
+  /** Sends a probe put, and returns whether the member acknowledged it. Default: a put over gRPC. */
   readonly put?: typeof put;
 }
 

@@ -1,4 +1,4 @@
-/** Runs one embedded member of the built checkout in argv, and prints the µs of processor time per small put and read. */
+/** Runs one embedded member from the built checkout named in argv. Prints its CPU µs per small put and per read. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -19,7 +19,10 @@ const RUN_TIMEOUT_MS = 300_000;
 type CpuUs = Readonly<Record<(typeof OPERATIONS)[number], number>>;
 
 export interface CpuAgainstReport {
-  /** Results of several pairs of processes, because V8 optimizes each process differently. */
+  /**
+   * Several pairs of processes are measured, because V8 optimizes each process differently. `here` is the result of
+   * this checkout, and `there` that of the other checkout.
+   */
   readonly pairs: readonly { readonly here: CpuUs; readonly there: CpuUs }[];
   readonly load: number;
 }
@@ -29,7 +32,7 @@ export async function benchCpuAgainst(
   quick: boolean,
   { against }: BenchOptions,
 ): Promise<CpuAgainstReport> {
-  if (against === null) throw new Error('name the other checkout: --against CHECKOUT');
+  if (against === null) throw new Error('Specify the other checkout with --against CHECKOUT.');
   const pairs: CpuAgainstReport['pairs'][number][] = [];
   while (pairs.length < (quick ? 5 : 15)) {
     const [here, there] = await Promise.all([measure(THIS_CHECKOUT), measure(against)]);
@@ -52,5 +55,5 @@ export function formatCpuAgainstTable({ pairs, load }: CpuAgainstReport): string
     return [`${operation}, 256 B`, ...us.map((each) => each.toFixed(1)), ...spread.map((each) => each.toFixed(2))];
   });
   const table = markdownTable(['', 'this µs', 'other µs', 'median ratio', 'min', 'max'], rows);
-  return `${table}\n\nLoad of the machine at the end: ${load.toFixed(1)}`;
+  return `${table}\n\nFinal load average: ${load.toFixed(1)}`;
 }

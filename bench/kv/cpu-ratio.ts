@@ -85,7 +85,10 @@ function createPutPlan(valueBytes: number, quick: boolean): Plan {
   return { title, warmUpRounds: quick ? 1 : 2, rounds: quick ? 3 : 6, start };
 }
 
-/** Each cluster's CPU time includes the other cluster's rounds, because both stores defer work such as checkpoints. */
+/**
+ * A cluster's CPU time is also counted during the other cluster's rounds, because both stores defer work such as
+ * checkpoints.
+ */
 async function compare(plan: Plan, checkout: string | null): Promise<CpuRatioReport['rows'][number]> {
   const sides: { cluster: Cluster; workload: Workload; operations: number }[] = [];
   for (const name of ['polder', 'etcd'] as const) {
@@ -115,5 +118,5 @@ export function formatCpuRatioTable({ etcd, rows, load }: CpuRatioReport): strin
     (polderUs / etcdUs).toFixed(2),
   ]);
   const table = markdownTable(['processor time per operation', 'Polder µs', `etcd ${etcd} µs`, 'ratio'], cells);
-  return `${table}\n\nLoad of the machine at the end: ${load.toFixed(1)}`;
+  return `${table}\n\nFinal load average: ${load.toFixed(1)}`;
 }

@@ -110,14 +110,14 @@ async function measureOutageMs(member: ProcessMember, startMs: number): Promise<
     await Promise.race([attempt(), sleep(ATTEMPT_INTERVAL_MS), acknowledged]);
     if (timesMs[0] !== undefined) return timesMs[0];
   }
-  throw new Error(`${member.name} has ended, or has not served for a minute`);
+  throw new Error(`${member.name} exited, or acknowledged no write for a minute`);
 }
 
 export function formatFailover(reports: readonly Failover[]): string {
   const lines = [
-    'loss of the leader to the next acknowledged write, ms, default settings',
+    'time from leader failure to the next acknowledged write, ms, default settings',
     'killed: SIGKILL; vanished: SIGSTOP, so that its connections stay open',
-    'leader    store           median     least      most  rounds',
+    'leader    store           median       min       max  rounds',
   ];
   for (const { title, loss, outagesMs } of reports) {
     const figures = [median(outagesMs), outagesMs[0] ?? 0, outagesMs.at(-1) ?? 0].map((ms) =>

@@ -28,7 +28,7 @@ const COLORS = { polder: '#2f7fd6', etcd: '#d6802f' } as const;
 
 const AXES = [
   { name: 'members', title: 'members', values: [1, 3, 5, 7] },
-  { name: 'valueBytes', title: 'bytes a value', values: [16, 256, 4_096, 16_384, 65_536] },
+  { name: 'valueBytes', title: 'bytes per value', values: [16, 256, 4_096, 16_384, 65_536] },
   { name: 'keys', title: 'keys', values: [1_000, 10_000, 100_000, 1_000_000] },
 ] as const;
 
@@ -98,7 +98,7 @@ async function measurePoint(shape: Shape, plan: Plan, elapsedMs: number): Promis
   const { bavail, bsize } = statfsSync(tmpdir());
   const needBytes = MIN_FREE_BYTES + shape.keys * shape.valueBytes * shape.members * DISK_AMPLIFICATION;
   if (bavail * bsize < needBytes)
-    return { measured: [], missing: `the disk has no ${(needBytes / 1e9).toFixed(0)} GB` };
+    return { measured: [], missing: `free disk space is below ${(needBytes / 1e9).toFixed(0)} GB` };
   const loads: Load<Operation>[] = [];
   try {
     for (const name of installedStores()) {
@@ -149,8 +149,8 @@ function buildPanels(points: readonly Point[]): Panel[] {
         }),
       }));
     return [
-      { title: 'puts a second', xLabel: title, lines: lines((put) => put.opsPerSecond) },
-      { title: 'µs of server CPU a put', xLabel: title, lines: lines((put) => put.serverCpuUs) },
+      { title: 'puts per second', xLabel: title, lines: lines((put) => put.opsPerSecond) },
+      { title: 'µs of server CPU per put', xLabel: title, lines: lines((put) => put.serverCpuUs) },
     ];
   });
 }
@@ -173,7 +173,7 @@ export function formatGrowth({ file, seconds, points }: GrowthReport): string {
       );
     }
   }
-  return [...lines, `drawn in ${file}, after ${seconds.toFixed(0)} s`].join('\n');
+  return [...lines, `chart written to ${file}, after ${seconds.toFixed(0)} s`].join('\n');
 }
 
 /** Formats the Markdown table for docs/BENCHMARKS.md, with both stores in each row. */

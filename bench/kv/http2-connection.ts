@@ -33,7 +33,7 @@ interface Call {
   window: number;
 }
 
-/** The part of a message that waits for flow control. */
+/** The part of a message that is blocked by flow control. */
 interface Unsent {
   readonly stream: number;
   readonly call: Call;
@@ -210,7 +210,10 @@ export class Http2Connection implements Connection {
     this.#out = larger;
   }
 
-  /** Coalesces the requests made while responses are read, or else those of one event-loop iteration. */
+  /**
+   * Defers the write to coalesce requests: until the current chunk of responses is handled, or else until the next
+   * tick.
+   */
   #flushLater(): void {
     if (this.#receiving || this.#flushing) return;
     this.#flushing = true;

@@ -107,7 +107,10 @@ class IdleSampler {
   }
 }
 
-/** Returns each member's term if it exports one, which also counts failed elections; otherwise its leader changes. */
+/**
+ * Returns an election counter per member: the term if it is exported, because terms also count failed elections, and
+ * otherwise the number of leader changes.
+ */
 function readElectionCounts(cluster: Cluster): Promise<number[]> {
   return Promise.all(
     cluster.members.map(async ({ name, host, clientPort }) => {
@@ -116,7 +119,7 @@ function readElectionCounts(cluster: Cluster): Promise<number[]> {
         new RegExp(`^${metric} (\\d+)$`, 'm').exec(text),
       );
       const count = term?.[1] ?? changes?.[1];
-      if (count === undefined) throw new Error(`${cluster.name}'s ${name} does not tell of its elections`);
+      if (count === undefined) throw new Error(`${cluster.name}'s ${name} exports no election metric`);
       return Number(count);
     }),
   );

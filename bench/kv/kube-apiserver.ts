@@ -62,14 +62,14 @@ export class KubeApiServer {
     return server;
   }
 
-  /** Creates this many ConfigMaps. Throws if one is rejected. */
+  /** Creates `count` ConfigMaps. Throws if any request is rejected. */
   async create(count: number): Promise<void> {
     const end = this.#created + count;
     const caller = async (): Promise<void> => {
       while (this.#created < end) {
         const object = { metadata: { name: `object-${this.#created++}` }, data: { text: 'x'.repeat(OBJECT_BYTES) } };
         const status = await this.#request('/api/v1/namespaces/default/configmaps', JSON.stringify(object));
-        if (status !== 201) throw new Error(`kube-apiserver answered a creation with status ${status}`);
+        if (status !== 201) throw new Error(`kube-apiserver rejected a create request with status ${status}`);
       }
     };
     await Promise.all(Array.from({ length: CALLERS }, caller));

@@ -65,7 +65,7 @@ export async function benchKv(progress: (line: string) => void, quick: boolean):
       const measures = loads.map((load) => (durationMs: number) => load.run(operation, callers, durationMs));
       const slices = await measureAlternating(measures, plan);
       const [polder, etcd] = slices.map(summarize);
-      if (polder === undefined) throw new Error('Polder was measured');
+      if (polder === undefined) throw new Error('Polder has no measurements');
       rows.push({ operation, callers, polder, etcd: etcd ?? null });
     }
   }
@@ -161,9 +161,9 @@ export function formatKv(report: KvReport): string {
 export function formatNotes(report: Pick<KvReport, 'load' | 'memoryFileSystem' | 'etcdVersion'>): string[] {
   const peer =
     report.etcdVersion === null
-      ? 'NO PEER: etcd is not on PATH, so nothing here is compared with anything. Install etcd and run again.'
+      ? 'NO BASELINE: etcd is not on PATH, so there is nothing to compare with. Install etcd and run again.'
       : `etcd ${report.etcdVersion}; both: default settings, loopback, the same disk, the same loader; load at the end ${report.load.toFixed(1)}.`;
-  const tmpfsWarning = 'The data lay in memory: fsync was free. Set TMPDIR to a directory on a disk.';
+  const tmpfsWarning = 'The data was on tmpfs, where fsync is free. Set TMPDIR to a directory on a disk.';
   return report.memoryFileSystem ? [peer, tmpfsWarning] : [peer];
 }
 
@@ -181,8 +181,8 @@ export function formatTimesTable(stores: readonly (readonly [string, readonly nu
     );
     return [store === 'polder' ? 'Polder' : store, ...figures, String(timesMs.length)];
   });
-  const table = markdownTable(['', 'median', 'least', 'most', 'rounds'], lines);
-  return `${table}\n\nLoad of the machine at the end: ${describeMachine().load.toFixed(1)}`;
+  const table = markdownTable(['', 'median', 'min', 'max', 'rounds'], lines);
+  return `${table}\n\nFinal load average: ${describeMachine().load.toFixed(1)}`;
 }
 
 /** Formats the Markdown table for docs/BENCHMARKS.md: throughput and CPU of both stores, and their ratios. */

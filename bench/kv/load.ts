@@ -12,6 +12,7 @@ const FILLING_CALLERS = 256;
 /** Maximum bytes in flight during the initial fill, so that no request takes seconds. */
 const FILLING_BYTES = 4 * 1024 * 1024;
 
+/** The measurements of one time slice of load. "Loader" is the load generator. */
 export interface Slice {
   readonly seconds: number;
   readonly latenciesMs: Float64Array;
@@ -57,7 +58,7 @@ export class Load<Operation extends string> {
     const connections: Connection[] = [];
     for (let i = 0; i < (options.connections ?? CONNECTIONS); i++) {
       const member = members[i % members.length];
-      if (member === undefined) throw new Error('a cluster has members');
+      if (member === undefined) throw new Error('the cluster has no members');
       connections.push(await connect(member));
     }
     return new Load(options, connections);
@@ -72,7 +73,7 @@ export class Load<Operation extends string> {
       const step = (): void => {
         if (next >= this.#keys) return finish(null);
         connection.call(path, at(next++), (bytes) => {
-          if (bytes === null) finish(new Error(`${this.cluster.name} refused a ${write}`));
+          if (bytes === null) finish(new Error(`${this.cluster.name} rejected a ${write}`));
           else step();
         });
       };
@@ -93,7 +94,7 @@ export class Load<Operation extends string> {
       let sentMs = startMs;
       const onResponse = (bytes: number | null): void => {
         if (bytes === null || bytes < minResponseBytes) {
-          return finish(new Error(`${this.cluster.name} failed a ${operation}: ${bytes ?? 'no'} bytes in the answer`));
+          return finish(new Error(`${this.cluster.name} failed a ${operation}: ${bytes ?? 'no'} response bytes`));
         }
         const nowMs = performance.now();
         latenciesMs[count++] = nowMs - sentMs;
@@ -126,7 +127,7 @@ export class Load<Operation extends string> {
       let runningCallers = callers;
       for (let caller = 0; caller < callers; caller++) {
         const connection = this.#connections[(caller + offset) % this.#connections.length];
-        if (connection === undefined) throw new Error('a load has connections');
+        if (connection === undefined) throw new Error('the load generator has no connections');
         start(connection, (error) => {
           if (error !== null) reject(error);
           else if (--runningCallers === 0) resolve();

@@ -117,7 +117,7 @@ async function profileIdle({ warmUpMs, idleMs }: Plan, directory: string): Promi
   return `${MEMBERS} members, idle for ${idleMs / 1_000} s`;
 }
 
-/** Starts members that begin profiling on a signal, which excludes their start-up. */
+/** Starts members that only begin profiling on a signal, so that start-up is not profiled. */
 function startProfiledCluster(directory: string): Promise<Cluster> {
   const recorder = new URL('record-on-signal.ts', import.meta.url);
   recorder.searchParams.set('directory', directory);
@@ -137,7 +137,7 @@ async function recordMembers(cluster: Cluster, directory: string, work: () => Pr
 async function waitForFiles(directory: string, suffix: string): Promise<void> {
   const endMs = performance.now() + SIGNAL_TIMEOUT_MS;
   while (readdirSync(directory).filter((name) => name.endsWith(suffix)).length < MEMBERS) {
-    if (performance.now() > endMs) throw new Error(`not all of the ${MEMBERS} members record a profile`);
+    if (performance.now() > endMs) throw new Error(`not all of the ${MEMBERS} members recorded a profile`);
     await sleep(50);
   }
 }
@@ -153,13 +153,13 @@ async function profileEmbedded({ warmUpMs, measureMs }: Plan, directory: string)
   } finally {
     await trio.stop();
   }
-  return `leader and proposer in one process, ${EMBEDDED_CALLERS} proposals under way`;
+  return `leader and proposer in one process, ${EMBEDDED_CALLERS} proposals in flight`;
 }
 
 /** Profiles the processes from start to exit. */
 async function profileUp(directory: string): Promise<string> {
   await measurePolderStart(['--cpu-prof', '--cpu-prof-interval', '500', '--cpu-prof-dir', directory]);
-  return `polder up and its ${MEMBERS} members, from the start to the first write and the end`;
+  return `polder up and its ${MEMBERS} members, from startup through the first write to exit`;
 }
 
 function write(row: Row, folder: string, title: string, root: Frame): ProfileReport {
@@ -176,5 +176,5 @@ export function formatProfiles(reports: readonly ProfileReport[]): string {
 
 function formatProfile({ row, file, functions }: ProfileReport): string {
   const lines = functions.map(({ name, share }) => `${(share * 100).toFixed(1).padStart(6)} %  ${name}`);
-  return [`${row}: ${file}; own time`, ...lines].join('\n');
+  return [`${row}: ${file}; self time`, ...lines].join('\n');
 }

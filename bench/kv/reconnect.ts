@@ -17,8 +17,8 @@ import { track, untrack } from './running.ts';
 
 const MEMBERS = [1, 2, 3];
 /**
- * TCP retransmits with exponential backoff, and members replace silent connections after 5 s, so short and long
- * partitions differ.
+ * One short and one long partition. They recover differently, because TCP retransmits with exponential backoff and
+ * members replace silent connections after 5 s.
  */
 const PARTITION_SECONDS = [2, 9];
 const ROUNDS = 10;
@@ -29,6 +29,7 @@ const OUTAGE_MS = 30_000;
 
 export interface Reconnect {
   readonly store: ComparedStore;
+  /** Duration of the partition in seconds. */
   readonly cutS: number;
   readonly outagesMs: readonly number[];
 }
@@ -56,7 +57,7 @@ async function runInNamespace(store: ComparedStore, rounds: number): Promise<Rec
   });
   const code = await new Promise((resolve) => child.once('close', resolve));
   untrack(started);
-  if (code !== 0) throw new Error('a network of its own for each member needs Linux, root, and iproute2');
+  if (code !== 0) throw new Error('per-member network namespaces require Linux, root and iproute2');
   return JSON.parse(output) as Reconnect[];
 }
 
@@ -144,7 +145,7 @@ async function measureOutageMs(id: number): Promise<number> {
   let doneMs = 0;
   const attempts: Promise<void>[] = [];
   while (doneMs === 0) {
-    if (performance.now() - startMs > OUTAGE_MS) throw new Error(`member ${id} acknowledges nothing after the fault`);
+    if (performance.now() - startMs > OUTAGE_MS) throw new Error(`member ${id} acknowledged no put after the partition`);
     const attempt = put(id).then((isDone) => {
       if (isDone && doneMs === 0) doneMs = performance.now() - startMs;
     });
@@ -190,8 +191,8 @@ export function formatReconnect(reports: readonly Reconnect[]): string {
     const figures = [median(outagesMs), Math.min(...outagesMs), Math.max(...outagesMs)];
     return [store.padEnd(6), `${cutS} s`.padStart(5), ...figures.map((ms) => ms.toFixed(0).padStart(8))].join('  ');
   });
-  const title = 'end of a network fault to the next write that the member acknowledges, ms, default settings';
-  return [title, 'store   fault    median     least      most', ...lines].join('\n');
+  const title = 'time from the end of a partition to the next write that the member acknowledges, ms, default settings';
+  return [title, 'store   fault    median       min       max', ...lines].join('\n');
 }
 
 export function formatReconnectTable(reports: readonly Reconnect[]): string {

@@ -3,7 +3,7 @@
 /** Requests of one kind, which differ only in the digits of the key. */
 export interface Requests {
   readonly path: string;
-  /** Minimum size of a response that found its key. */
+  /** Minimum size of a valid response. For a read, a smaller response means that the key was not found. */
   readonly minResponseBytes: number;
   /** Returns the request for a key number. The buffer is reused, so send or copy it before the next call. */
   readonly at: (number: number) => Uint8Array;

@@ -54,7 +54,8 @@ export async function measurePolderStart(nodeFlags: readonly string[] = []): Pro
   const flags = ['--members', String(MEMBERS), '--data', join(root, 'data'), '--base-port', String(basePort)];
   const [command, args] = tiedToParent(process.execPath, [POLDER, 'up', ...flags]);
   const startMs = performance.now();
-  // `polder up` records its last cluster. A temporary directory keeps the user's own record intact.
+  // `polder up` saves the most recent cluster in the state directory. Redirect it, so that the user's state is not
+  // overwritten.
   const env = { ...process.env, XDG_STATE_HOME: root, NODE_OPTIONS: nodeFlags.join(' ') };
   const child = spawn(command, args, { stdio: 'ignore', env });
   const ended = new Promise<void>((resolve) => {
@@ -109,8 +110,8 @@ async function waitForFirstWrite(endpoints: readonly Endpoint[]): Promise<void> 
 
 export function formatUp(reports: readonly Up[]): string {
   const lines = [
-    `start of ${MEMBERS} members on an empty directory to the first acknowledged write, ms`,
-    'store    median     least      most  rounds',
+    `time from starting ${MEMBERS} members on an empty directory to the first acknowledged write, ms`,
+    'store    median       min       max  rounds',
   ];
   for (const { store, firstWritesMs } of reports) {
     const figures = [median(firstWritesMs), Math.min(...firstWritesMs), Math.max(...firstWritesMs)];

@@ -22,7 +22,7 @@ export async function measureHeapBytes(page: Page): Promise<number> {
     await sendToWorker(session, worker, 'HeapProfiler.collectGarbage');
     bytes += sum((await sendToWorker(session, worker, 'Runtime.getHeapUsage')) as HeapUsage);
   }
-  if (workers.length === 0) throw new Error('The page has no engine.');
+  if (workers.length === 0) throw new Error('The page has no engine worker.');
   await session.detach();
   return bytes;
 }

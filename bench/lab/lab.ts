@@ -27,7 +27,7 @@ const EVENTS = 100_000;
 /** One hour of playback covers at most 144 s of virtual time: 12 runs of 12 s each. */
 const RUNS_PER_HOUR = 12;
 const RUN_US = 12_000_000;
-/** The faults that a simulated visitor injects in each run. */
+/** The writes and faults that a simulated visitor injects in each run. */
 const CHANGES = [
   '1000000:write1.1',
   '2000000:stop1',
@@ -74,7 +74,7 @@ export async function benchLab(progress: (line: string) => void, quick: boolean)
     const partitionedMs = await measureFrames(lab, { members: 100, flights: 1_000, frames, isCut: true });
     progress(`running ${EVENTS.toLocaleString('en')} events`);
     const { jumpMs, longRunBytes } = await measureSeeks(lab, quick ? 20 : 100);
-    progress('using the page for hours');
+    progress('simulating hours of use');
     const hourBytes = await measureMemory(lab, quick ? 2 : 4);
     const growth = ((hourBytes.at(-1) ?? 0) / (hourBytes[0] ?? 1) - 1) * 100;
     const picture = 'picture of 100 replicas, 1,000 messages in flight';
@@ -84,7 +84,7 @@ export async function benchLab(progress: (line: string) => void, quick: boolean)
       { what: picture, value: p95(connectedMs), unit: 'ms', target: 8 },
       { what: 'the same, with the network cut into halves', value: p95(partitionedMs), unit: 'ms', target: 8 },
       { what: `jump to any of ${EVENTS.toLocaleString('en')} events`, value: p95(jumpMs), unit: 'ms', target: 50 },
-      { what: 'more memory after further hours of use', value: growth, unit: '%', target: 10 },
+      { what: 'memory growth after the first hour of use', value: growth, unit: '%', target: 10 },
     ];
     return { figures, longRunBytes, hourBytes };
   } finally {
@@ -111,8 +111,10 @@ async function measureFirstLoad(lab: ServedLab, rounds: number): Promise<{ openM
 
 interface PictureOptions {
   readonly members: number;
+  /** Number of messages in flight. */
   readonly flights: number;
   readonly frames: number;
+  /** Whether the network is partitioned into two halves. */
   readonly isCut: boolean;
 }
 
@@ -152,7 +154,7 @@ async function measureSeeks(lab: ServedLab, count: number): Promise<{ jumpMs: nu
   if (events < EVENTS) throw new Error(`The run has only ${events} events. LONG_RUN_US must be larger.`);
   const strip = await page.locator('.strip svg').boundingBox();
   const end = Number(await page.locator('.now-knob').getAttribute('cx'));
-  if (strip === null || !(end > 0)) throw new Error('The page has no strip.');
+  if (strip === null || !(end > 0)) throw new Error('The page has no timeline.');
   for (let jump = 1; jump <= count; jump++) {
     const share = (jump * 0.618) % 1;
     await page.mouse.click(strip.x + share * end, strip.y + strip.height / 2);

@@ -11,9 +11,10 @@ import { sceneAt } from '../../packages/lab/src/run/scene.ts';
 
 export interface PictureOptions {
   readonly members: number;
+  /** Number of messages in flight. */
   readonly flights: number;
   readonly frames: number;
-  /** Whether the network is cut into halves. */
+  /** Whether the network is partitioned into two halves. */
   readonly isCut: boolean;
 }
 
@@ -27,7 +28,7 @@ const FRAME_S = 1 / 60;
 /** Returns each frame's time in milliseconds: scene computation, rendering and layout. */
 async function timesOf({ members, flights, frames, isCut }: PictureOptions): Promise<number[]> {
   const stage = document.querySelector('.stage');
-  if (stage === null) throw new Error('The page has no place for pictures.');
+  if (stage === null) throw new Error('The page has no .stage element.');
   const box = document.createElement('div');
   box.className = 'stage';
   stage.replaceChildren(box);

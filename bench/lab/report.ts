@@ -8,7 +8,7 @@ export function formatLabTable({ figures, longRunBytes, hourBytes }: LabReport):
   });
   const hours = hourBytes.map(megabytes).join(', ');
   return [
-    '| what | measured | at most | met |',
+    '| metric | measured | limit | met |',
     '|---|---|---|---|',
     ...rows,
     '',

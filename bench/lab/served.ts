@@ -37,7 +37,7 @@ export class ServedLab {
       const [line] = (await Promise.race([
         once(server.stdout, 'data'),
         once(server, 'exit').then(() => {
-          throw new Error('"polder lab" has stopped. Run "npm run build" before.');
+          throw new Error('"polder lab" exited. Run "npm run build" first.');
         }),
       ])) as [Buffer];
       return new ServedLab(line.toString().trim(), await launch(path), server);

@@ -1,7 +1,7 @@
 /**
- * Runs the example with the original library and with Polder's policies, under the same faults: `node
- * bench/migrating/try.ts`. Prints the outcomes and the number of requests, and exits with 1 if they differ more than
- * docs/MIGRATING.md says.
+ * `node bench/migrating/try.ts` runs the example with the original library and with Polder's policies, under the same
+ * faults. Prints the outcomes and request counts, and exits with 1 if the two versions differ more than
+ * docs/MIGRATING.md allows.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Label, type PriceClient, type ServiceMode, startPriceService } from './prices.ts';

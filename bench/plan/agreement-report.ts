@@ -33,10 +33,12 @@ export interface AgreementReport {
   readonly clientMs: number;
   readonly diskMs: readonly [number, number];
   readonly rows: readonly Row[];
+  /** The visibility delay for each pair of writer and reader. */
   readonly sightings: readonly Sighting[];
   /** The largest relative error of any row, for the median and for the 90th percentile. */
   readonly medianError: number;
   readonly p90Error: number;
+  /** Number of visibility delays that fall within their predicted interval. */
   readonly sightingsWithin: number;
   /**
    * The largest distance of a measured visibility delay from its predicted interval, relative to the measured value.
@@ -102,7 +104,7 @@ export function formatAgreement(report: AgreementReport): string {
   const [minDiskMs, maxDiskMs] = report.diskMs;
   const lines = [
     'plan against three real members on loopback, in ms',
-    `  measured first: round trips ${links}; client ${report.clientMs.toFixed(1)}; disk ${minDiskMs.toFixed(1)} to ${maxDiskMs.toFixed(1)}`,
+    `  calibration: round trips ${links}; client ${report.clientMs.toFixed(1)}; disk ${minDiskMs.toFixed(1)} to ${maxDiskMs.toFixed(1)}`,
     '                         p50 plan    real   error   p90 plan    real   error   p99 plan    real',
   ];
   for (const row of report.rows) {
@@ -121,7 +123,7 @@ export function formatAgreement(report: AgreementReport): string {
   }
   const errors = [report.medianError, report.p90Error, report.sightingError];
   const [median, p90, visibilityError] = errors.map((error) => `${(100 * error).toFixed(1)} %`);
-  const within = `${report.sightingsWithin} of ${report.sightings.length} sightings within, the others at most ${visibilityError} beside`;
-  lines.push(`  largest error of a median ${median}, of a 90th percentile ${p90}; ${within}`);
+  const within = `${report.sightingsWithin} of ${report.sightings.length} visibility delays as predicted, the others at most ${visibilityError} off`;
+  lines.push(`  max error at p50 ${median}, at p90 ${p90}; ${within}`);
   return lines.join('\n');
 }

@@ -41,7 +41,7 @@ export async function benchAgreement(progress: (line: string) => void, quick: bo
     for (const [from, peer, delayMs] of DELAYS) await setLinks(findMember(members, from), 'delay', { peer, delayMs });
     for (const member of members) await sampleLatencies(member, 'write', 'eventual', WARM_UP, []);
     for (let round = 1; round <= sizes.rounds; round++) {
-      progress(`measuring each way by itself, then what is planned: ${round} of ${sizes.rounds}`);
+      progress(`calibrating and measuring: round ${round} of ${sizes.rounds}`);
       await calibrate(members, calibration, sizes);
       await measure(members, measurements, sizes);
     }
@@ -146,7 +146,7 @@ async function measureVisibilityMs(writer: ProcessMember, reader: ProcessMember)
   for (;;) {
     const requestedMs = performance.now();
     const { body, ms } = await callRegisters(reader, 'read', { key, level: 'eventual' });
-    // The member read the value about halfway between the request and the answer.
+    // The member read the value about halfway between the request and the response.
     if (body['value'] === value) return requestedMs + ms / 2 - acknowledgedMs;
   }
 }

@@ -47,7 +47,7 @@ export function buildPlan(calibration: Calibration, names: readonly string[]): P
   return plan.report();
 }
 
-/** Converts round trips to latencies in one direction. */
+/** Converts round-trip times to a one-way latency distribution. */
 function toOneWayLatency(samplesMs: readonly number[]): Latency {
   const sorted = samplesMs.map((ms) => Math.round(ms * 500)).sort((a, b) => a - b);
   return { type: 'measured', quantilesUs: sorted.length === 0 ? [0] : sorted };

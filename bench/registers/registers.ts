@@ -59,7 +59,7 @@ export async function benchRegisters(progress: (line: string) => void, quick: bo
   await warmUp(loads, subjects, plan.warmUpRequests);
   const rows: RegisterRow[] = [];
   for (const callers of plan.callers) {
-    progress(`measuring ${subjects.length} kinds of requests in turns, callers: ${callers}`);
+    progress(`measuring ${subjects.length} request types in alternating rounds, callers: ${callers}`);
     const readRepairs = new ReadRepairCounter(loads.polder.cluster);
     const measures = subjects.map(({ operation, createMeasure }) =>
       operation === 'strong read' ? readRepairs.wrap(createMeasure(callers)) : createMeasure(callers),
@@ -179,7 +179,7 @@ export function formatRegistersTable({ rows, load }: RegistersReport): string {
       ...measured.map(({ serverCpuUs }) => formatInteger(serverCpuUs)),
     ];
   });
-  return `${markdownTable(header, lines)}\n\nLoad of the machine at the end: ${load.toFixed(1)}`;
+  return `${markdownTable(header, lines)}\n\nFinal load average: ${load.toFixed(1)}`;
 }
 
 function formatRow({ operation, callers, measured, roundsPerRead }: RegisterRow, kv?: number, etcd?: number): string {

@@ -98,7 +98,7 @@ function formatContentionTable(): string {
     const seconds = median(runs.map((run) => run.completionMs)) / 1_000;
     return `| ${name} | ${seconds.toFixed(1)} s | ${median(runs.map((run) => run.calls)).toLocaleString('en')} |`;
   });
-  return ['| jitter | until all are done | writes tried |', '|---|---:|---:|', ...rows].join('\n');
+  return ['| jitter | completion time | write attempts |', '|---|---:|---:|', ...rows].join('\n');
 }
 
 function median(values: readonly number[]): number {
@@ -109,7 +109,7 @@ function median(values: readonly number[]): number {
 function replaceSection(page: string, name: string, content: string): string {
   const [open, close] = [`<!-- ${name} -->`, `<!-- /${name} -->`];
   const [start, end] = [page.indexOf(open), page.indexOf(close)];
-  if (start === -1 || end < start) throw new Error(`${README_PATH} has no place for ${name}`);
+  if (start === -1 || end < start) throw new Error(`${README_PATH} has no section markers for ${name}`);
   return `${page.slice(0, start + open.length)}\n${content}\n${page.slice(end)}`;
 }
 
@@ -120,6 +120,6 @@ let page = readFileSync(README_PATH, 'utf8');
 page = replaceSection(page, 'fleet', formatFleetTable(fleets.map(({ title, samples }) => [title, samples])));
 page = replaceSection(page, 'contention', formatContentionTable());
 page = replaceSection(page, 'outages', formatOutages(await measureOutages()));
-console.error('the fleets are drawn; asking the libraries takes half a minute');
+console.error('fleet charts written; comparing the libraries takes about 30 s');
 page = replaceSection(page, 'semantics', formatSemantics(await compareSemantics()));
 writeFileSync(README_PATH, page);

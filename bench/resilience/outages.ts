@@ -37,8 +37,8 @@ export const SETUPS = {
 
 /** The loads under which the outage is simulated: `waiting` is closed-loop, and `steady` is open-loop. */
 export const LOAD_MODELS = {
-  waiting: '200 callers, who wait for their answers',
-  steady: '700 calls per second, whatever happens',
+  waiting: 'closed loop, 200 callers',
+  steady: 'open loop, 700 calls per second',
 } as const;
 
 /** Start and end of each phase of the outage, in seconds. The service is healthy otherwise. */
@@ -54,7 +54,7 @@ const SERVICE_MS = 20;
 const TIMEOUT_MS = 5_000;
 
 interface TargetResponse {
-  /** Number of the request. */
+  /** The request's sequence number. */
   readonly id: number;
   readonly status: number;
 }
@@ -118,7 +118,7 @@ export interface OutageResult {
   readonly answered: number;
   /** Wasted requests: the service handled them, but no caller received the response. */
   readonly unheard: number;
-  /** Time from the service's recovery until goodput is back, or null if it never is. */
+  /** Seconds from the service's recovery until goodput returns to normal, or null if it never does. */
   readonly recoveredS: number | null;
 }
 
@@ -222,12 +222,11 @@ export async function measureOutages(): Promise<MeasuredOutage[]> {
 
 export function formatOutages(outages: readonly MeasuredOutage[]): string {
   const lines = [
-    // The last column is the recovery time.
-    '| 100 seconds of | library | calls answered | requests that nobody got an answer to | as before after |',
+    '| load (100 s) | library | successful calls | wasted requests | recovery time |',
     '|---|---|---:|---:|---:|',
   ];
   for (const { outage, library, answered, unheard: wasted, recoveredS } of outages) {
-    const recovery = recoveredS === null ? 'not at all' : recoveredS === 0 ? 'less than 1 s' : `${recoveredS} s`;
+    const recovery = recoveredS === null ? 'never' : recoveredS === 0 ? 'less than 1 s' : `${recoveredS} s`;
     lines.push(
       `| ${LOAD_MODELS[outage]} | ${library} | ${answered.toLocaleString('en')} | ${wasted.toLocaleString('en')} | ${recovery} |`,
     );

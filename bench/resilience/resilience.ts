@@ -66,11 +66,11 @@ export async function benchResilience(progress: (line: string) => void): Promise
 export function formatResilience({ versions, outages, processes, measured, sizes }: ResilienceReport): string {
   const peers = Object.entries(versions).map(([name, version]) => `${name} ${version}`);
   const lines = [
-    'Resilience: two outages in faked time',
+    'Resilience: two outages in virtual time',
     '',
     formatOutages(outages),
     '',
-    `Resilience: ns per call, medians over ${processes} processes, beside ${peers.join(', ')}`,
+    `Resilience: ns per call, medians over ${processes} processes, compared with ${peers.join(', ')}`,
     '',
     '| job | library | ns | empty wrappers | times Polder |',
     '|---|---|---:|---:|---:|',

@@ -71,7 +71,7 @@ export const GROUPS: Readonly<Record<string, Readonly<Record<string, Subject>>>>
       return () => policy.execute(work);
     },
   },
-  'the same with a rate in a window of time': {
+  'the same with a failure-rate breaker': {
     polder: () => {
       const policy = polder.pipeline(
         'users',
@@ -146,13 +146,13 @@ export const GROUPS: Readonly<Record<string, Readonly<Record<string, Subject>>>>
       return () => queue.add(work);
     },
   },
-  'open breaker, refusal as a value': {
+  'open breaker, rejection as a value': {
     polder: async () => {
       const circuit = await createOpenPolderBreaker();
       return () => circuit.tryRun(work);
     },
   },
-  'open breaker, refusal thrown': {
+  'open breaker, rejection thrown': {
     polder: async () => {
       const circuit = await createOpenPolderBreaker();
       return () => ignoreRejection(circuit.run(work));

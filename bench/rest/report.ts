@@ -33,5 +33,5 @@ export function formatRestTable({ rows, load }: RestReport): string {
       ];
       return [operation, formatInteger(keys), String(callers), ...figures.map(formatInteger)];
     });
-  return `${markdownTable(head, lines)}\n\nLoad of the machine at the end: ${load.toFixed(1)}`;
+  return `${markdownTable(head, lines)}\n\nFinal load average: ${load.toFixed(1)}`;
 }

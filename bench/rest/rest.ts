@@ -145,7 +145,7 @@ async function preloadKeys({ name, members }: Cluster, keys: number): Promise<vo
     const puts = Array.from({ length: PUTS_PER_TRANSACTION }, (_, i) => `{"request_put":${at(key + i)}}`);
     const isOk =
       member !== undefined && (await post(member, '/v3/kv/txn', `{"success":[${puts.join()}]}`, START_TIMEOUT_MS));
-    if (!isOk) throw new Error(`${name} refused a transaction`);
+    if (!isOk) throw new Error(`${name} rejected a transaction`);
   }
 }
 

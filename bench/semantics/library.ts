@@ -18,7 +18,7 @@ export interface Library {
   readonly name: string;
   consecutiveBreaker(threshold: number, openForMs: number): BreakerGuard | null;
   /**
-   * Creates a breaker that opens if half of the calls in a window fail, with the library's default minimum of calls.
+   * Creates a breaker that opens if half of the calls in a window fail, with the library's default minimum call count.
    */
   samplingBreaker(windowMs: number, openForMs: number): BreakerGuard | null;
   /**

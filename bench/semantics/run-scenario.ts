@@ -5,6 +5,6 @@ import { scenarios } from './scenarios.ts';
 const [name, index] = process.argv.slice(2);
 const { library } = (await import(`./${name}-library.ts`)) as { library: Library };
 const scenario = scenarios[Number(index)];
-if (scenario === undefined) throw new Error(`there is no question ${index}`);
+if (scenario === undefined) throw new Error(`there is no scenario ${index}`);
 console.log(JSON.stringify(await scenario.check(library)));
 process.exit(0);

@@ -53,9 +53,9 @@ async function runScenario(library: string, index: number): Promise<Result> {
     return JSON.parse(stdout) as Verdict;
   } catch (error) {
     const { stderr, killed } = error as { stderr?: string; killed?: boolean };
-    if (killed === true) return { died: 'it never ends' };
+    if (killed === true) return { died: 'the process hangs' };
     const line = /^(?:\w*Error): (.+)$/m.exec(stderr ?? '')?.[1];
-    return { died: `the process ends with "${line ?? 'an error'}"` };
+    return { died: `the process crashes with "${line ?? 'an error'}"` };
   }
 }
 

@@ -56,12 +56,12 @@ export const scenarios: readonly Scenario[] = [
         const startMs = performance.now();
         await Promise.all(Array.from({ length: 100 }, () => guard.run(() => sleep(30))));
         const tookMs = performance.now() - startMs;
-        return verdict(tookMs < 300, `${tookMs < 300 ? 'parallel' : 'one after the other'}`);
+        return verdict(tookMs < 300, `${tookMs < 300 ? 'parallel' : 'sequential'}`);
       }),
   },
   {
     id: 'P4',
-    rule: 'of five in a row, four failures, a success, a failure: closed',
+    rule: 'a success resets the count of consecutive failures',
     check: (library) =>
       withGuard(library.consecutiveBreaker(5, 1_000), async (guard) => {
         for (const work of [failingWork, failingWork, failingWork, failingWork, successfulWork, failingWork])
@@ -71,7 +71,7 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     id: 'P5',
-    rule: 'single failures, each in a window of its own, do not open',
+    rule: 'one failure per window does not open the breaker',
     check: (library) =>
       withGuard(library.samplingBreaker(1_500, 60_000), async (guard) => {
         let failures = 0;
@@ -84,7 +84,7 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     id: 'P6',
-    rule: "the caller's abort is no failure",
+    rule: "the caller's abort does not count as a failure",
     check: (library) =>
       withGuard(library.breakerWithThresholdOne(10_000), async (guard) => {
         const controller = new AbortController();
@@ -99,7 +99,7 @@ export const scenarios: readonly Scenario[] = [
         );
         controller.abort();
         await call;
-        return verdict(!guard.isOpen(), guard.isOpen() ? 'counted as one' : 'ignored');
+        return verdict(!guard.isOpen(), guard.isOpen() ? 'counted as a failure' : 'ignored');
       }),
   },
   {
@@ -113,7 +113,7 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     id: 'P8',
-    rule: 'half open, 1,000 callers: one passes, the others are refused at once',
+    rule: 'a half-open breaker admits one of 1,000 callers and rejects the rest immediately',
     check: (library) =>
       withGuard(library.breakerWithThresholdOne(200), async (guard) => {
         await makeHalfOpen(guard, 200);
@@ -137,7 +137,7 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     id: 'P8',
-    rule: 'a refusal says when to come back',
+    rule: 'a rejection says when to retry',
     check: (library) =>
       withGuard(library.breakerWithThresholdOne(1_000), async (guard) => {
         await ignoreRejection(guard.run(failingWork));
@@ -149,7 +149,7 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     id: 'P9',
-    rule: 'a probe that hangs gives its place back in the end',
+    rule: 'a hung probe eventually releases its slot',
     check: (library) =>
       withGuard(library.breakerWithThresholdOne(30), async (guard) => {
         await makeHalfOpen(guard, 30);
@@ -157,13 +157,13 @@ export const scenarios: readonly Scenario[] = [
         await sleep(200);
         const next = trackPromise(guard.run(successfulWork));
         await sleep(100);
-        const seen = { ok: 'it does', pending: 'everybody waits for ever', failed: 'everybody is refused for ever' };
+        const seen = { ok: 'it does', pending: 'all calls wait forever', failed: 'all calls are rejected forever' };
         return verdict(next.state === 'ok', seen[next.state]);
       }),
   },
   {
     id: 'P11',
-    rule: 'a late result from before it opened changes nothing',
+    rule: 'a late result of a call made before the breaker opened is ignored',
     check: (library) =>
       withGuard(library.breakerWithThresholdOne(30), async (guard) => {
         const lateCall = ignoreRejection(guard.run(() => sleep(120).then(failingWork)));
@@ -213,29 +213,29 @@ export const scenarios: readonly Scenario[] = [
         }
       }
       const spreadMs = Math.max(...probeTimesMs) - Math.min(...probeTimesMs);
-      return verdict(spreadMs > 8, spreadMs > 8 ? 'spread' : 'all in the same moment');
+      return verdict(spreadMs > 8, spreadMs > 8 ? 'spread' : 'all simultaneous');
     },
   },
   {
     id: 'P14',
-    rule: 'an abort during backoff settles at once',
+    rule: 'an abort during backoff rejects immediately',
     check: (library) =>
       withGuard(library.retry(3, 300), async (guard) => {
         const controller = new AbortController();
         const call = trackPromise(guard.run(failingWork, controller.signal));
         await sleep(20);
-        controller.abort(new Error('left'));
+        controller.abort(new Error('cancelled'));
         await sleep(20);
-        const hasAbortReason = call.state === 'failed' && (call.error as Error).message === 'left';
+        const hasAbortReason = call.state === 'failed' && (call.error as Error).message === 'cancelled';
         return verdict(
           hasAbortReason,
-          call.state === 'pending' ? 'waits on' : hasAbortReason ? 'with the reason' : 'with another error',
+          call.state === 'pending' ? 'keeps waiting' : hasAbortReason ? 'with the reason' : 'with another error',
         );
       }),
   },
   {
     id: 'P15',
-    rule: 'a signal aborted beforehand: no call',
+    rule: 'an already aborted signal prevents the call',
     check: (library) =>
       withGuard(library.retry(3, 1), async (guard) => {
         let calls = 0;
@@ -245,7 +245,7 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     id: 'P16',
-    rule: 'programming errors are not tried again',
+    rule: 'programming errors are not retried',
     check: (library) =>
       withGuard(library.retry(3, 1), async (guard) => {
         const attempts = [
@@ -258,7 +258,7 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     id: 'P16',
-    rule: 'an open circuit is not tried again',
+    rule: 'a circuit-open error is not retried',
     check: async (library) => {
       const inner = library.breakerWithThresholdOne(10_000);
       const outer = inner === null ? null : library.retry(3, 1);
@@ -293,7 +293,7 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     id: 'P17',
-    rule: 'in an outage, 300 calls make at most 1.2 times as many attempts, and a burst',
+    rule: 'in an outage, 300 calls make at most 1.2 times as many attempts, plus a burst allowance',
     check: (library) =>
       withGuard(library.retry(3, 1), async (guard) => {
         let attempts = 0;
@@ -307,7 +307,7 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     id: 'P18',
-    rule: 'Retry-After is heeded',
+    rule: 'Retry-After is honoured',
     check: (library) =>
       withGuard(library.retry(1, 1), async (guard) => {
         const attemptTimesMs: number[] = [];
@@ -326,7 +326,7 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     id: 'P19',
-    rule: '100 failures at once come back spread out, without further options',
+    rule: 'retries of 100 simultaneous failures are jittered by default',
     check: (library) =>
       withGuard(library.retry(1, 200), async (guard) => {
         const startedMs = performance.now();
@@ -342,7 +342,7 @@ export const scenarios: readonly Scenario[] = [
         });
         await Promise.all(calls);
         const spreadMs = Math.max(...retryTimesMs) - Math.min(...retryTimesMs);
-        return verdict(spreadMs > 50, spreadMs > 50 ? 'spread' : 'all in the same moment');
+        return verdict(spreadMs > 50, spreadMs > 50 ? 'spread' : 'all simultaneous');
       }),
   },
   {
@@ -360,7 +360,7 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     id: 'P21',
-    rule: 'a queued call that is aborted rejects and frees its place at once',
+    rule: 'a queued call that is aborted rejects and frees its slot immediately',
     check: (library) =>
       withGuard(library.bulkhead(1, 1), async (guard) => {
         const running = trackPromise(guard.run(() => sleep(100)));
@@ -372,7 +372,7 @@ export const scenarios: readonly Scenario[] = [
         const next = trackPromise(guard.run(successfulWork));
         await sleep(5);
         const isFreed = queued.state === 'failed' && next.state === 'pending' && running.state === 'pending';
-        const seen = queued.state === 'pending' ? 'stays in the queue' : isFreed ? 'it does' : 'its place stays taken';
+        const seen = queued.state === 'pending' ? 'stays in the queue' : isFreed ? 'it does' : 'its slot stays occupied';
         return verdict(isFreed, seen);
       }),
   },

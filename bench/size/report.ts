@@ -3,7 +3,7 @@ import { formatCompact, markdownTable } from '../markdown.ts';
 import type { RowResult, SizeReport } from './size.ts';
 import type { Cost } from './subject.ts';
 
-const COLUMNS = ['Polder ms', 'etcd ms', 'time', 'CPU', 'memory', 'put waits ms: Polder', 'etcd', 'ratio'] as const;
+const COLUMNS = ['Polder ms', 'etcd ms', 'time', 'CPU', 'memory', 'put latency ms: Polder', 'etcd', 'ratio'] as const;
 /** CPU times up to this value are not compared, because the kernel accounts CPU time in steps of 10 ms. */
 const MIN_CPU_MS = 1;
 

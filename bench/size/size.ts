@@ -11,19 +11,19 @@ import { type Cost, formatKey, Subject } from './subject.ts';
 const SIZES = { keys: [10_000, 100_000, 1_000_000], watches: [100, 1_000, 10_000] } as const;
 const QUICK_SIZES = { keys: [10_000], watches: [100] } as const;
 const ROUNDS = 3;
-/** Short operations are repeated for this time, because the kernel counts CPU in steps of 10 ms. */
+/** Short operations are repeated for at least this long, because the kernel accounts CPU time in 10 ms steps. */
 const ROUND_MS = 200;
 /** An operation that takes longer counts as timed out, and its store is restarted. */
 const OPERATION_TIMEOUT_MS = 40_000;
 /** Timeout for filling one store. On an idle machine, a million keys take a fraction of this time. */
 const FILL_TIMEOUT_MS = 60_000;
-/** Time budget of one row. No further round starts after it. */
+/** Time budget of one row. Once it is spent, no further round starts. */
 const ROW_BUDGET_MS = 5_000;
-/** Time budget of the whole run. No round starts after it, so a run takes at most 3 minutes on an idle machine. */
+/** Time budget for starting rounds in the whole run. It keeps a run under 3 minutes on an idle machine. */
 const BUDGET_MS = 150_000;
 const PAGE_KEYS = 1_000;
 const RESUME_PLAN = { watches: 100, changes: 1_000 } as const;
-/** V8 compiles and optimizes the code that a put runs during the first `warmUp` puts. */
+/** The first `warmUp` puts are not measured. They let V8 optimize the put path. */
 const WATCHED_PUTS = { warmUp: 10_000, puts: 2_000, callers: 16, keys: 10_000 } as const;
 
 /** Revisions of a filled store. */
@@ -110,7 +110,7 @@ export async function benchSize(progress: Progress, { quick, rows, sizes }: Benc
   const plan = quick ? QUICK_SIZES : SIZES;
   const invalidSize = sizes.find((size) => ![...plan.keys, ...plan.watches].includes(size as never));
   if (invalidSize !== undefined)
-    throw new Error(`--size is one of ${[...plan.watches, ...plan.keys].join(', ')}, not ${invalidSize}`);
+    throw new Error(`--size must be one of ${[...plan.watches, ...plan.keys].join(', ')}, not ${invalidSize}`);
   const isSelected = (size: number): boolean => sizes.length === 0 || sizes.includes(size);
   // Watches and the largest stores come first, in case the time budget runs out.
   for (const watches of plan.watches.filter(isSelected)) await run.measureWithWatches(watches);
@@ -185,7 +185,7 @@ class SizeRun {
           if (remainingMs <= 0) throw new Error(OUT_OF_TIME);
           subjects.set(subject, await withTimeout(Math.min(remainingMs, FILL_TIMEOUT_MS), prepare(subject)));
         } catch (error) {
-          this.#fillErrors[name] = `filling it: ${errorMessage(error)}`;
+          this.#fillErrors[name] = `fill failed: ${errorMessage(error)}`;
         }
       }
       await measure(subjects);

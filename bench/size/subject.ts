@@ -73,10 +73,10 @@ export class Subject {
     const bytes = await new Promise<number | null>((resolve) => {
       connection.call(`/etcdserverpb.${path}`, Buffer.concat(fields), resolve);
     });
-    if (bytes === null || bytes < minBytes) throw new Error(`${path} was answered with ${bytes ?? 'no'} bytes`);
+    if (bytes === null || bytes < minBytes) throw new Error(`${path} responded with ${bytes ?? 'no'} bytes`);
   }
 
-  /** Writes every `step`th key from 0 up to `end`, `PUTS_PER_TXN` in a transaction. */
+  /** Writes every `step`th key from 0 up to `end`, in transactions of `PUTS_PER_TXN` puts. */
   async fill(end: number, step = 1): Promise<void> {
     let next = 0;
     const runFiller = async (): Promise<void> => {
@@ -132,7 +132,6 @@ export class Subject {
     return Number(header.revision);
   }
 
-  /** Opens a stream for watches. */
   watches(): Watches {
     return new Watches(this.#member.host, this.#member.clientPort);
   }

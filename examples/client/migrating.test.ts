@@ -1,4 +1,4 @@
-/** The sample of docs/MIGRATING.md for programs that use `etcd3` compiles, and both versions run against a member. */
+/** Checks that the `etcd3` sample in docs/MIGRATING.md compiles, and that its before and after versions both run. */
 
 import { loopbackMembers } from '@polder/test-support/ports';
 import { expect, it } from 'vitest';
@@ -19,7 +19,7 @@ const address = 'here';
 const rebuildIndex = async (signal?: AbortSignal) => console.log('index', signal?.aborted);
 const runCron = async (_: AbortSignal) => console.log('after: elected');
 ${sample.replaceAll('10.0.0.1:2379', `127.0.0.1:${members[0]?.clientPort}`)}
-// The old campaign still leads, although the new one has led, too.
+// etcd3's candidate is still the leader of its election, although Polder's candidate was elected too.
 const observer = await client.election('cron').observe();
 console.log('old leader', observer.leader());
 `,

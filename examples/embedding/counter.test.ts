@@ -38,7 +38,7 @@ describe('the counter', () => {
     expect(await Promise.all(urls.map((url) => fetchTotal(url, 'GET')))).toEqual([30, 30, 30]);
   });
 
-  it('keeps its total over a restart with a data directory', async () => {
+  it('keeps its total across a restart when it has a data directory', async () => {
     const dataDirectory = temporaryDirectory();
     const first = await startCounter({ dataDirectory });
     const url = await listen(first);

@@ -49,7 +49,7 @@ async function startSchedulers(network: LocalNetwork, perform: (claim: Claim, by
   running = await Promise.all(members.map(({ name }) => startReplicated({ name, ...options })));
   const session = await running[0]?.session();
   for (const job of JOBS) await session?.propose({ type: 'add', job });
-  // Every member must have joined the cluster before it can tolerate the loss of one.
+  // The cluster tolerates a member failure only after every member has joined.
   for (const each of running) await each.read((jobs) => jobs.length);
   for (const each of running) runJobs(each, (claim) => perform(claim, each));
   return running;
@@ -79,7 +79,7 @@ describe('the job scheduler', () => {
     });
     const victim = await died.promise;
     const survivor = all.find((each) => each !== victim);
-    if (survivor === undefined) throw new Error('two of three survive');
+    if (survivor === undefined) throw new Error('expected a surviving member');
     await waitUntilFinished(survivor);
     expect(ledger.done.toSorted()).toEqual(JOBS.toSorted());
     expect(ledger.duplicates, 'job 7 was started again').toBeGreaterThan(0);

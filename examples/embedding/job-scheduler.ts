@@ -1,11 +1,11 @@
 /**
- * Runs jobs on the leader, and gives each job its effect once, even if the leader dies.
+ * Runs jobs on the leader, and applies each job's effect exactly once, even if the leader dies.
  *
- * A job may *start* more than once. If the leader dies after the effect and before `finish`, the next leader cannot know
- * of the effect, and starts the job again. A leader that was cut off may also act late. Replication prevents neither. So
- * each claim has a growing fencing token. The system that `perform` changes must reject older tokens of a job, and
- * recognize a job that it has done. If it cannot do that, the effect happens at least once; without a second claim, at
- * most once.
+ * A job may *start* more than once. If the leader dies between the effect and `finish`, the next leader cannot tell
+ * that the effect happened, and restarts the job. A partitioned leader may also write late. Replication prevents
+ * neither, so each claim carries an increasing fencing token. The system that `perform` writes to must reject stale
+ * tokens and deduplicate completed jobs. Otherwise the guarantee is at-least-once, or at-most-once if jobs are never
+ * reclaimed.
  */
 import { OperationError, type Replicated, type ReplicatedSession, type ReplicatedStateMachine } from '@polder/server';
 
@@ -107,7 +107,10 @@ export function runJobs(scheduler: Scheduler, perform: (claim: Claim) => Promise
   void work();
 }
 
-/** Returns null if this member does not lead or has no work. It reads only local state, so an idle leader writes nothing. */
+/**
+ * Returns the current term if this member leads and has claimable jobs, or else null. It reads only local state, so an
+ * idle leader writes nothing.
+ */
 function termToWorkIn(scheduler: Scheduler): number | null {
   const { role, term } = scheduler.status();
   const hasWork = scheduler.readLocal((jobs) => jobs.some((job) => isFree(job, term)));

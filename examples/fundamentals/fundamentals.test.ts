@@ -46,12 +46,12 @@ describe.concurrent('npm run fundamentals', () => {
     expect(stdout.replace(/^# .*\n/, '')).toBe(`${findSample('retry').output}\n`);
   });
 
-  test('lists the names when one is wrong, and runs nothing', async () => {
+  test('lists the valid names and runs nothing if a name is unknown', async () => {
     const names = expect.stringMatching(samples.map(({ name }) => `  ${name} .*`).join('\n')) as string;
     await expect(runNode('run.ts', 'retry', 'rafts')).rejects.toMatchObject({ code: 2, stdout: '', stderr: names });
   });
 
-  test.each(['paxos', 'pbft'])('the Raft program prints the same with one line changed to %s', async (protocol) => {
+  test.each(['paxos', 'pbft'])('the Raft program prints the same output when switched to %s', async (protocol) => {
     const { source, output } = findSample('raft');
     const changed = source.replace("const consensus = 'raft';", `const consensus = '${protocol}';`);
     expect(changed).not.toBe(source);

@@ -16,7 +16,7 @@ import { describe, expect, test } from 'vitest';
 const README = join(import.meta.dirname, 'README.md');
 const isInstalled = existsSync(join(import.meta.dirname, 'node_modules'));
 
-/** Each entry has a scenario, its expected violation message, and the story lines that the README shows. */
+/** Each entry has a scenario, its expected violation message, and a pattern for the story lines to quote. */
 const FINDINGS: readonly (readonly [name: string, says: RegExp, shows: RegExp])[] = [
   ['stores/aedes', /message \d+b was received where \d+a was due/, /prints `PUB(?:LISH #\d+ 1|REL)|"1a", "1b"/],
   ['locks/proper-lockfile', /hold the lock at once/, /has the lock|SIGKILL|removes|reads/],
@@ -55,7 +55,7 @@ const OMITTED_CLAUSES = new RegExp(
   'g',
 );
 
-/** Shortens a story to the lines that match `shows`, without source locations. */
+/** Shortens a story to the lines that match `excerptPattern`, without source locations. */
 function makeExcerpt(story: string, shows: RegExp): string[] {
   return story
     .split('\n')
@@ -94,9 +94,9 @@ describe.skipIf(!isInstalled)('the gallery (needs `npm ci --ignore-scripts` in e
 
   test('the README has these seeds and stories', () => expect(readme).toMatchFileSnapshot(README));
 
-  test('the page lists packages in which nothing is found', () => expect(PASSED).not.toEqual([]));
+  test('the page lists packages without findings', () => expect(PASSED).not.toEqual([]));
 
-  test.each(PASSED)('%s breaks no rule in %i seeds', { timeout: 900_000 }, async (name, seeds) => {
+  test.each(PASSED)('%s violates no invariant in %i seeds', { timeout: 900_000 }, async (name, seeds) => {
     const report = await run(await loadScenario(name), { seeds });
     expect(report.violations).toEqual([]);
   });

@@ -2,7 +2,9 @@
 import type { States } from '@polder/testing';
 
 export interface Turns {
+  /** Number of times that the lock has been held. */
   readonly turns: number;
+  /** Describes the first violation of mutual exclusion, if any. */
   readonly overlap: string | null;
 }
 
@@ -47,7 +49,7 @@ export function oneLeaderPerTerm(states: States<Role>): true | string {
   return true;
 }
 
-/** MQTT keeps the order of one client's messages to one topic. */
+/** Compares messages by position, because MQTT preserves the order of a client's messages on a topic. */
 export function eachOnce([state]: States<Messages>): true | string {
   const at = state?.received.findIndex((message, index) => message !== state.published[index]) ?? -1;
   return at < 0 || `message ${state?.received[at]} was received where ${state?.published[at] ?? 'none'} was due`;

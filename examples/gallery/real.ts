@@ -84,7 +84,7 @@ async function liferaft(): Promise<string> {
       const found = await statesOf<Role>(restarted);
       return leadersOf(found).length > 0 && found;
     });
-    // The stopped leader still has the state that it showed last.
+    // The paused leader is still in the state that it last reported.
     const verdict = oneLeaderPerTerm(later.toSpliced(leader - 1, 0, states[leader - 1] ?? null));
     if (verdict !== true) return verdict;
     await Promise.all([...running].map(kill));
@@ -187,7 +187,7 @@ async function tinybase(): Promise<string> {
   });
 }
 
-/** A lock on the job's row makes the worker's `DELETE` wait, and the server then ends that one connection. */
+/** A lock on the job's row makes the worker's `DELETE` wait, and the server then terminates that connection. */
 async function graphileWorker(): Promise<string> {
   const server = await startPostgres(folder);
   running.add(server);
@@ -208,7 +208,7 @@ async function graphileWorker(): Promise<string> {
   if (error === null || !errors.includes('batchCompleteJobs') || errors.includes(' reports: ')) {
     throw new Error(`The worker ended for another reason: ${errors}`);
   }
-  return `the worker exits with ${code}, and no listener was told: ${error[0]}`;
+  return `the worker exits with ${code}, and no listener was notified: ${error[0]}`;
 }
 
 /** Migrates an empty database from three processes simultaneously, and retries until all are stuck for 10 s. */
@@ -248,7 +248,7 @@ try {
   if (reproduce === undefined) throw new Error(`Name one of these findings: ${Object.keys(FINDINGS).join(', ')}.`);
   const stopped = Promise.race([sleep(LIMIT_MS), once(process, 'SIGINT'), once(process, 'SIGTERM')]);
   const found = await Promise.race([reproduce(), stopped.then(() => null)]);
-  console.log(found ?? 'It did not show. Real runs depend on timing, so try again.');
+  console.log(found ?? 'The finding did not reproduce. Real runs depend on timing, so try again.');
   process.exitCode = found === null ? 1 : 0;
 } catch (error) {
   console.error((error as Error).message);

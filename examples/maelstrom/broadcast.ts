@@ -1,18 +1,18 @@
 #!/usr/bin/env node
 /**
- * Challenge 3, a to e: every node learns every message, also after a partition, with few messages between nodes.
- * The node that gets a message from a client sends it to all others directly, so it arrives after one latency. Messages
- * of one interval travel together. A node resends what a peer has not confirmed; receiving a message twice does no harm.
+ * Challenge 3, a to e: every node learns every message, even across partitions, with little inter-node traffic. The
+ * node that receives a message from a client sends it directly to all others, so delivery takes one hop. Messages are
+ * batched per interval and retransmitted until acknowledged. Duplicates are harmless.
  */
 import { type Node, serve } from '@polder/testing/maelstrom';
 
-/** A longer interval needs fewer messages, which arrive later. Use 500 for challenge 3e. */
+/** A longer interval means less traffic but higher latency. Use 500 for challenge 3e. */
 const INTERVAL_MS = Number(process.argv[2] ?? 200);
 const ACK_TIMEOUT_MS = 1_000;
 
 export default function broadcast(node: Node): void {
   const seen = new Set<unknown>();
-  /** The messages that each peer has not confirmed. */
+  /** The messages that each peer has not acknowledged. */
   const unacked = new Map<string, Set<unknown>>();
   const inFlight = new Set<string>();
 

@@ -1,15 +1,15 @@
 #!/usr/bin/env node
 /**
- * Challenge 5: append-only logs over lin-kv. A log is one value, the array of its messages. To append a message, a node
- * swaps the array for one that is longer by this message. Only one swap can succeed for each length, so all nodes agree on
- * the offsets. A node first tries with the newest array that it knows, and reads the log again only if that fails.
+ * Challenge 5: append-only logs over lin-kv. Each log is stored as one array, and a node appends to it with
+ * compare-and-swap. Only one swap can succeed for each length, so all nodes agree on the offsets. A node first tries
+ * its cached copy of the array, and rereads the log only if the swap fails.
  */
 import { KeyValue, type Node, serve } from '@polder/testing/maelstrom';
 
 export default function kafka(node: Node): void {
   const store = new KeyValue(node, 'lin-kv');
   const logs = new Map<string, readonly unknown[]>();
-  /** The last append of this node to each log. Appends to one log wait for each other, because only one swap can succeed. */
+  /** This node's latest append to each log. Appends are serialized, because concurrent swaps would conflict. */
   const appends = new Map<string, Promise<unknown>>();
 
   async function fetchLog(key: string): Promise<readonly unknown[]> {

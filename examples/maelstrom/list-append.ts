@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 /**
- * Transactions on lists over lin-kv: strictly serializable, but slow. All lists are one value. A transaction reads it, and
- * swaps it for the changed one. If another transaction was faster, the swap fails, and the transaction starts again.
+ * Transactions on lists over lin-kv: strictly serializable, but slow. All lists are stored in one value, which a
+ * transaction reads and then updates with compare-and-swap. On a conflict, the transaction is retried.
  */
 import { ErrorCode, KeyValue, type Node, RpcError, serve } from '@polder/testing/maelstrom';
 
@@ -30,7 +30,7 @@ export default function listAppend(node: Node): void {
       // A transaction that only reads needs no swap, because it changes nothing.
       if (after === before || (await store.swap('lists', before, after))) return { txn: done };
     }
-    throw new RpcError(ErrorCode.txnConflict, `others were faster ${MAX_TRIES} times`);
+    throw new RpcError(ErrorCode.txnConflict, `the transaction conflicted ${MAX_TRIES} times`);
   });
 }
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 /**
  * Challenge 6: transactions on registers, totally available and read committed. The node that receives a transaction runs
- * it at once and atomically, so no other transaction sees half of it (no G1b or G1c). It sends the writes to the other
+ * it immediately and atomically, so no other transaction sees half of it (no G1b or G1c). It sends the writes to the other
  * nodes later, with one timestamp for the whole transaction. For each key the highest timestamp wins (no G0).
  */
 import { type Node, serve } from '@polder/testing/maelstrom';
@@ -19,7 +19,7 @@ const TIMEOUT_MS = 1_000;
 
 export default function transactions(node: Node): void {
   const store = new Map<number, Version>();
-  /** The writes that each peer has not confirmed: for each transaction, the last one of each key. */
+  /** The transactions that each peer has not acknowledged, each reduced to its last write per key. */
   const unacked = new Map<string, Set<[number, Version][]>>();
   const inFlight = new Set<string>();
   let clock = 0;

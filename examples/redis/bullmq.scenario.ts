@@ -1,4 +1,6 @@
-/** Two workers of BullMQ. Each job that was added must be completed, none before its delay, and no parent before its children. */
+/**
+ * Two BullMQ workers. Every added job must complete. No job may start before its delay or before its children finish.
+ */
 import {
   check,
   counted,

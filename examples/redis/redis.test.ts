@@ -7,7 +7,7 @@ import { reports } from './reports.scenario.ts';
 
 const untilBroken = { seeds: 100, onSeed: ({ violation }: { violation: unknown }) => violation === null };
 
-test('a lock that outlives its holder is found, and the story names the line that took it', async () => {
+test('finds a lock that outlives its holder, and reports the line that acquired it', async () => {
   const scenario = await reports(false);
   const [found] = (await run(scenario, untilBroken)).violations;
   expect(found?.rule).toBe('Locks expire');
@@ -18,7 +18,7 @@ test('a lock that outlives its holder is found, and the story names the line tha
   expect(story).not.toMatch(/node_modules|HELLO|\\r\\n/);
 });
 
-test('a lock that gets its expiry in the same command breaks no rule', async () => {
+test('finds no violation if one command both acquires the lock and sets its expiry', async () => {
   expect((await run(await reports(true), { seeds: 30 })).violations).toEqual([]);
 });
 

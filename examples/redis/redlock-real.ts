@@ -1,6 +1,6 @@
 /**
- * Shows on real processes what redlock.scenario.ts finds. It needs `redis-server`, and exits with 0 if the finding shows.
- * The first process reaches the servers through relays, which stop forwarding once it has the lock.
+ * Reproduces the finding of redlock.scenario.ts with real processes. Needs `redis-server`, and exits with 0 on success.
+ * The first process reaches the servers through relays, which stop forwarding once that process holds the lock.
  */
 import { type ChildProcess, fork, spawn } from 'node:child_process';
 import { once } from 'node:events';

@@ -3,7 +3,10 @@ import { counted, crash, network, partition, program, redis, scenario, seconds, 
 
 const SERVERS = ['redis-a', 'redis-b', 'redis-c'];
 
-/** With `using` a holder trusts the signal, and with `acquire` the lock's `expiration`. No process pauses, and no clock jumps. */
+/**
+ * With `using`, a holder relies on the abort signal. With `acquire`, it checks the lock's `expiration`. There are no
+ * process pauses or clock jumps.
+ */
 export async function contending(way: 'using' | 'acquire') {
   const replicas = await program<{ holds: boolean }>(new URL('redlock.mjs', import.meta.url), {
     members: 2,

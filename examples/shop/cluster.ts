@@ -37,7 +37,7 @@ export class Cluster implements AsyncDisposable {
     );
   }
 
-  /** Returns the name of the member that it has killed. */
+  /** Kills the leader and returns its name. */
   async killLeader(): Promise<string> {
     const leader = (await readStatus(this.#directory)).find(({ role }) => role === 'leader');
     if (leader === undefined) throw new Error('The cluster has no leader.');

@@ -1,6 +1,6 @@
 /**
- * Runs the shop on a cluster of three members, breaks parts of it on purpose, and shows what customers saw: `npm run example:shop`.
- * Exit code 1: an accepted order was lost, or shipped twice.
+ * `npm run example:shop` runs the shop on a three-member cluster, injects faults, and prints what customers saw. It
+ * exits with 1 if an accepted order was lost or shipped twice.
  */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

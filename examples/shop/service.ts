@@ -1,6 +1,6 @@
 /**
  * One process of the shop: `node examples/shop/service.ts front|stock|shipping ID ADDRESS...`, with the addresses of a cluster.
- * It keeps nothing in memory that matters, so it can be killed at any time.
+ * It is stateless, so it can be killed at any time.
  */
 import { once } from 'node:events';
 import { createServer, type IncomingMessage } from 'node:http';
@@ -17,7 +17,7 @@ const services: Record<string, (store: Store) => Handler> = { front, stock, ship
 const [service = '', id = '', ...addresses] = process.argv.slice(2);
 const start = services[service];
 if (start === undefined)
-  throw new Error(`No service is called ${service}. Choose ${Object.keys(services).join(', ')}.`);
+  throw new Error(`Unknown service ${service}. Choose ${Object.keys(services).join(', ')}.`);
 const store = await connect(addresses, { prefix: 'shop/' });
 const handle = start(store);
 

@@ -5,12 +5,12 @@ import type { Handler, Order } from './handler.ts';
 export function shipping(store: Store): Handler {
   const work = store.queue<Order>('shipping').work(
     async ({ value, token, held, done }) => {
-      // The shipment and the job's completion commit together. `held` fails if another worker has taken over.
+      // The shipment and the job's completion commit together. The `held` condition fails if the job was reclaimed.
       await store.txn([held], [put(`shipped/${value.id}/${token}`, value.item), done]);
     },
     { concurrency: 8, ttl: '3s' },
   );
-  // A worker that fails ends its process, so that a new one can start.
+  // Exit if the worker fails, so that the process can be restarted.
   work.catch((error: unknown) => {
     console.error(error);
     process.exit(1);

@@ -3,7 +3,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { expect, it } from 'vitest';
 
-it('ships every accepted order once, although its services and the cluster’s leader die', async () => {
+it('ships every accepted order once, even when services and the cluster’s leader die', async () => {
   const { stdout } = await promisify(execFile)(process.execPath, [fileURLToPath(new URL('run.ts', import.meta.url))]);
   const [, accepted = 0, missing, twice] = /(\d+) orders were accepted. (\d+) .*, (\d+) were/.exec(stdout) ?? [];
   expect(Number(accepted), stdout).toBeGreaterThan(0);

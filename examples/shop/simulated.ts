@@ -46,7 +46,7 @@ function findProblem(store: Keys, accepted: readonly string[]): string | null {
   const lost = [...accepted, ...idsUnder('reserved/')].find(
     (order) => !shipped.includes(order) && !jobs.some((job) => job.includes(`"${order}"`)),
   );
-  if (lost !== undefined) return `${lost} was taken, and will never be shipped`;
+  if (lost !== undefined) return `${lost} was accepted, but will never be shipped`;
   const sold = BOOKS - Number(store['stock/book']);
   return sold === idsUnder('reserved/').length
     ? null

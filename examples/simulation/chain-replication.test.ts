@@ -15,7 +15,7 @@ describe('chain replication', () => {
     expect(unseen(report)).toEqual([]);
   });
 
-  it('keeps the Update Propagation Invariant in every order of two writes, a timeout and a crash', () => {
+  it('upholds Update Propagation in every interleaving of two writes, a timeout and a crash', () => {
     const scope = { operations: TWO_WRITES, timeouts: 1, crashes: 1 };
     expect(chainReplication('none', 2).explore(scope)).toMatchObject({ complete: true, violation: null });
     const buggy = chainReplication('forwards early', 2).explore(scope);
@@ -31,7 +31,7 @@ describe('chain replication', () => {
     const broken = chainReplication(mistake);
     const { violations } = broken.run({ seeds: 50, onSeed: ({ violation }) => violation === null });
     const { trace } = broken.record(violations[0]?.seed ?? 0);
-    if (trace === null) throw new Error('a recorded run has a trace');
+    if (trace === null) throw new Error('the recorded run has no trace');
     const shrunk = broken.shrink(trace);
     expect(shrunk.trace.violation?.rule).toBe(rule);
     expect(shrunk.trace.script.length).toBeLessThanOrEqual(steps);

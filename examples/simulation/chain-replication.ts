@@ -5,7 +5,7 @@
  *
  *   npx polder hunt --scenario examples/simulation/chain-replication.ts --seeds 1000
  *
- * This finds nothing. With a `mistake` it finds a violation, as chain-replication.test.ts shows.
+ * This finds nothing. With an injected `bug`, it finds a violation, as chain-replication.test.ts shows.
  */
 import {
   blackout,
@@ -64,7 +64,7 @@ export type Mistake =
    * another update.
    */
   | 'forwards early'
-  /** The head answers a write as soon as it has stored it itself. */
+  /** The head acknowledges a write once it is stored locally, without waiting for the tail. */
   | 'answers early';
 
 const RESEND_US = milliseconds(50);
@@ -102,7 +102,7 @@ class Link implements Participant<Message> {
   onMessage(_from: number, message: Message): void {
     switch (message.type) {
       case 'update':
-        // Updates are accepted once and in order. Missing ones are sent again.
+        // Updates are accepted once and in order. Missing ones are retransmitted.
         if (message.number === this.state.updates.length + 1) this.#append(message.update);
         else if (this.#isTail) this.#acknowledge(this.state.stored);
         return;
@@ -172,8 +172,8 @@ function parseStorageKey(name: string): number {
 }
 
 /**
- * The Update Propagation Invariant of the paper: each member has a prefix of the updates of those before it in the
- * chain.
+ * The paper's Update Propagation Invariant: the updates that a member has stored are a prefix of the updates of its
+ * predecessor in the chain.
  */
 function propagation(states: States<State>): true | string {
   const running = states.flatMap((state, i) => (state?.started === true ? [{ member: i + 1, state }] : []));

@@ -7,7 +7,7 @@ describe('primary and backup', () => {
     const [found] = primaryBackup.run({ seeds: 50, onSeed: ({ violation }) => violation === null }).violations;
     expect(found?.rule).toBe('Linearizability');
     const { trace } = primaryBackup.record(found?.seed ?? 0);
-    if (trace === null) throw new Error('a recorded run has a trace');
+    if (trace === null) throw new Error('the recorded run has no trace');
     const shrunk = primaryBackup.shrink(trace);
     expect(shrunk.minimal).toBe(true);
     expect(shrunk.trace.script.length).toBeLessThanOrEqual(8);
@@ -22,7 +22,7 @@ describe('two-phase commit', () => {
     expect(report.sometimes['a member is in doubt']).toBeGreaterThan(10);
   });
 
-  it('agrees in every order within small bounds: one transaction, two timeouts, one crash', () => {
+  it('upholds Agreement in every interleaving of one transaction, two timeouts and one crash', () => {
     const scope = { operations: [{ f: 'commit', key: '', value: 1 }], timeouts: 2, crashes: 1 };
     expect(twoPhaseCommit('none', 3).explore(scope)).toMatchObject({ complete: true, violation: null });
     const buggy = twoPhaseCommit('decision', 3).explore(scope);

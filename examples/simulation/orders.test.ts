@@ -5,7 +5,7 @@ import { orders } from './orders.scenario.ts';
 it('an order that is stored in two steps loses its item, and the story names the line', async () => {
   const twoSteps = await orders({});
   const [violation] = (await run(twoSteps, { seeds: 1 })).violations;
-  if (violation === undefined) expect.unreachable('no seed finds the mistake');
+  if (violation === undefined) expect.unreachable('no seed finds the bug');
   const { story } = await tellRun(twoSteps as unknown as Scenario<ProtocolTypes>, violation.seed);
   const text = tell(story)
     .map((moment) => moment.text)

@@ -1,5 +1,5 @@
 /**
- * A register on a primary and its backup, as one might write it at first. The primary answers a write once the backup
+ * A deliberately naive register, replicated from a primary to a backup. The primary answers a write once the backup
  * has it. A backup that hears nothing for a while takes over. Try it:
  *
  *   npx polder hunt --scenario examples/simulation/primary-backup.ts --seeds 100
@@ -57,7 +57,7 @@ class Server implements Participant<Message> {
 
   onStart(stored: Readonly<Record<string, Json>>): void {
     this.state.value = stored['value'] ?? null;
-    // Member 1 starts as the primary, unless it returns from a crash. Then the other member has taken over.
+    // Member 1 is the primary on its first start only. After a crash, it assumes that member 2 has taken over.
     if (this.#self.member === 1 && stored['started'] === undefined) this.#lead();
     else this.#self.setTimer('silence', SILENCE_US);
     this.#self.store('started', true);

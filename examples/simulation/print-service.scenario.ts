@@ -1,4 +1,4 @@
-/** A client that gets the printer's lock for a second prints for less than half a second. */
+/** The lock's TTL is 1 s and a print takes 400 ms, so no print should be interrupted. */
 import { check, direct, program, scenario, seconds } from '@polder/testing';
 
 const replicas = await program(new URL('print-service.ts', import.meta.url), {

@@ -2,7 +2,7 @@ import { run } from '@polder/testing';
 import { describe, expect, it } from 'vitest';
 import { type Mistake, quorumScenario } from './quorum-register.ts';
 
-describe('the register without a leader', () => {
+describe('the leaderless register', () => {
   it('is linearizable under faults', async () => {
     const report = await run(quorumScenario(), { seeds: 15 });
     expect(report.violations).toEqual([]);

@@ -1,6 +1,6 @@
 /**
- * A register without a leader, with promises. A majority stores each value, so any two majorities share a node. The
- * method is that of Attiya, Bar-Noy and Dolev (1995), with several writers.
+ * A leaderless register, written with async/await. A majority stores each value, and all majorities intersect. The
+ * algorithm is the multi-writer variant of ABD (Attiya, Bar-Noy and Dolev, 1995).
  *
  *   npx polder hunt --scenario examples/simulation/quorum-register.ts --export hasty
  */
@@ -9,9 +9,9 @@ import { type Body, ErrorCode, type Node, type NodeProgram, RpcError } from '@po
 
 export type Mistake =
   | 'none'
-  /** A read returns what one majority has, although the next majority may not have it yet. */
+  /** A read skips the write-back phase, so a later read may return an older value. */
   | 'reads only once'
-  /** A node confirms a value that it is still writing to its disk. */
+  /** A node acknowledges a value that it is still writing to its disk. */
   | 'confirms early'
   /** A node compares versions, awaits the disk and then replaces its version, which may have changed meanwhile. */
   | 'awaits in between';
@@ -59,7 +59,7 @@ async function newest(node: Node): Promise<Version> {
   return versions.reduce((a, b) => (isNewer(a, b) ? a : b));
 }
 
-/** Sends a request to all nodes, the node itself included, and returns the first answers of a majority. */
+/** Sends a request to all nodes, including this one, and resolves as soon as a majority has responded. */
 function askMajority(node: Node, request: Body): Promise<readonly Body[]> {
   const answers: Body[] = [];
   return new Promise((resolve, reject) => {

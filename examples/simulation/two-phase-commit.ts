@@ -1,11 +1,11 @@
 /**
  * Two-phase commit (Gray, 1978; presumed abort: Mohan and Lindsay, 1983). Member 1 coordinates. A member votes yes only
- * after it has stored this promise. The coordinator announces a decision only after it has stored it. A member in doubt
+ * after it has stored its vote. The coordinator announces a decision only after it has stored it. A member in doubt
  * asks the coordinator.
  *
  *   npx polder hunt --scenario examples/simulation/two-phase-commit.ts --seeds 1000
  *
- * This finds nothing. With a `haste`, a vote or a decision is sent before it is stored, and it finds a violation.
+ * This finds nothing. It finds a violation if an injected `bug` sends a vote or decision before storing it.
  */
 import {
   blackout,
@@ -170,8 +170,8 @@ const agreement: StateInvariant<State> = {
 };
 
 /**
- * Returns what is missing: each member that voted yes must learn the decision, and all must commit a committed
- * transaction.
+ * Describes the first unmet liveness condition, or returns null. Every member that voted yes must learn the decision,
+ * and a commit must reach all members.
  */
 function whatIsMissing(states: readonly State[]): string | null {
   for (const { transactions } of states) {

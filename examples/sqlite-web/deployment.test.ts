@@ -14,7 +14,7 @@ const ORIGIN = 'http://127.0.0.1';
 const PASSWORD = 'correct horse battery';
 const NAMES = ['a', 'b', 'c'];
 const NOTES_PER_USER = 5;
-/** Loading better-auth and Drizzle takes long on a busy machine. */
+/** Loading better-auth and Drizzle is slow on a busy machine. */
 const START = { timeoutMs: 300_000, pollMs: 50 };
 
 /** What drizzle-kit writes for a changed constraint. With foreign keys on, dropping `user` would delete all notes. */
@@ -104,7 +104,7 @@ function credentials(email: string): RequestInit {
   return { method: 'POST', headers, body: JSON.stringify({ email, name: email, password: PASSWORD }) };
 }
 
-/** Users who keep signing up and writing. `users` has those whose sign-up and notes were all acknowledged. */
+/** Keeps signing up users and saving their notes. `users` lists the users whose requests were all acknowledged. */
 function startLoad({ send, sendUntilAnswered }: Site) {
   const users: { email: string; cookie: string }[] = [];
   const stopping = new AbortController();

@@ -11,7 +11,7 @@ const PROGRAMS = [...PAGE.matchAll(/^```ts\n(.*?)^```$/gms)].map(([, program = '
 
 afterEach(() => rmSync(FOLDER, { recursive: true, force: true }));
 
-it.each(['drizzle', 'kysely'])('the sample for %s in docs/SQLITE-ORMS.md prints what it says', async (orm) => {
+it.each(['drizzle', 'kysely'])('the %s sample in docs/SQLITE-ORMS.md prints the documented output', async (orm) => {
   const program = PROGRAMS.find((each) => each.includes(`@polder/server/sqlite/${orm}`)) ?? '';
   const [file, cwd] = [join(FOLDER, `${orm}.ts`), temporaryDirectory()];
   mkdirSync(FOLDER, { recursive: true });

@@ -135,7 +135,7 @@ export async function runArchive(megabytes: number, firstPort: number, log: (tex
     await show('restored from a backup');
     const [found] = (await member('c').do('count')) as { documents: number }[];
     if (found?.documents !== documents)
-      throw new Error(`${documents} documents were acknowledged, and ${found?.documents} are there`);
+      throw new Error(`${documents} documents were acknowledged, but ${found?.documents} were found`);
     return found;
   } finally {
     await Promise.all([...running.values()].map((each) => each.kill()));

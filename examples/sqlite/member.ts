@@ -1,6 +1,6 @@
 /**
- * An archive of documents in a replicated SQLite. `archive.ts` starts it in several processes. argv has the member's options
- * and the version of this program: each deployment brings another one, and so another schema.
+ * A document archive in a replicated SQLite, which `archive.ts` starts in several processes. argv holds the member's
+ * options and the program version. Each deployment increments the version, which adds a schema migration.
  */
 import { replicatedSqlite, type Sql } from '@polder/server/sqlite';
 
@@ -15,7 +15,7 @@ const MIGRATIONS = [
 // A new member must first download all documents, which can take a long time.
 for (const sql of MIGRATIONS.slice(0, Number(version))) await db.migrate(sql, { timeoutMs: 3_600_000 });
 
-/** Old and new programs run side by side during a deployment, so each writes only what all of them know how to read. */
+/** Old and new versions run side by side during a deployment, so writes must stay readable by all versions. */
 const add = db.transaction('add', (sql, id: number, text: Uint8Array) => {
   sql.prepare('insert into documents (id, text) values (?, ?)').run(id, text);
   if (hasColumn(sql)) sql.prepare('update documents set bytes = length(text) where id = ?').run(id);
@@ -26,7 +26,7 @@ function hasColumn(sql: Sql): boolean {
 }
 
 const WORK = {
-  /** Adds documents, each of which the archive must keep once this resolves. */
+  /** Adds the documents with ids in [from, to). They are durable once this resolves. */
   async fill(from: number, to: number, bytes: number): Promise<number> {
     let next = from;
     const write = async (): Promise<void> => {

@@ -1,4 +1,4 @@
-/** The scenarios of the fixed bugs in docs/GALLERY.md. Both versions of a package get the same one. */
+/** Scenarios for the fixed bugs in docs/GALLERY.md. The same scenario runs before and after each fix. */
 import {
   crash,
   direct,
@@ -19,6 +19,7 @@ export type Version = 'before' | 'after';
 
 interface State {
   readonly violation: string | null;
+  /** Describes a liveness condition that does not hold yet, if any. */
   readonly unmet: string | null;
 }
 

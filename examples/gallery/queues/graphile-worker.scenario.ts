@@ -1,4 +1,4 @@
-/** One worker, whose connections to PostgreSQL are reset at commits. */
+/** Runs one worker, whose PostgreSQL connections are reset during commits. */
 import { postgres, program, scenario, seconds } from '@polder/testing';
 import { add, env, jobs } from './scenario.ts';
 

@@ -17,7 +17,7 @@ export const write: ProgramOptions['operation'] = async ({ key, value }, { fetch
   return value;
 };
 
-/** Clients write at any member, and all members have the same values after the faults have ended. */
+/** Checks that all members converge after the faults end, while clients write to any member. */
 export async function converging(name: string) {
   const replicas = await program<Values>(new URL(`${name}.mjs`, import.meta.url), {
     members: 3,

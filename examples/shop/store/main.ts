@@ -33,7 +33,7 @@ function apply(command: Uint8Array): kv.KvResult {
   return result;
 }
 
-/** Without a log, reads may take the same path as writes. */
+/** There is no log to append to, so reads can take the same path as writes. */
 function execute(request: kv.KvRequest): kv.KvResponse {
   const result = apply(kv.encodeKvRequest(request));
   if (result.type === 'ok') return result.response;

@@ -1,4 +1,4 @@
-/** Tests the built command and its processes, also with third-party clients. */
+/** Tests the built CLI and its processes, including with third-party clients. */
 import { type ChildProcess, execFile, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
@@ -47,7 +47,7 @@ beforeAll(async () => {
       stdio: ['pipe', 'pipe', 'pipe'],
     },
   );
-  if (cluster.stdout === null || cluster.stderr === null) throw new Error('the output is a pipe');
+  if (cluster.stdout === null || cluster.stderr === null) throw new Error('expected piped output');
   const lines = createInterface({ input: cluster.stderr });
   cluster.stdout.resume();
   await new Promise<void>((resolve, reject) => {

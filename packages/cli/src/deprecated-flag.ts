@@ -4,7 +4,7 @@ import { type Command, Option } from 'commander';
 /** Accepts an old flag in place of the flag `current`. Giving both is a usage error. */
 export function addDeprecatedAlias(command: Command, oldFlags: string, current: string): void {
   const option = command.options.find(({ long }) => long === current);
-  assert(option !== undefined, 'an alias is added after its flag');
+  assert(option !== undefined, 'a flag must be defined before its alias');
   const alias = new Option(oldFlags, `deprecated: use ${current}`).conflicts(option.attributeName());
   if (option.parseArg !== undefined) alias.argParser(option.parseArg);
   command.addOption(alias).hook('preAction', () => {

@@ -1,4 +1,4 @@
-/** Every `polder …` in the documentation names a command and flags that exist. */
+/** Checks that every `polder …` invocation in the docs uses only commands and flags that exist. */
 import { extractCode } from '@polder/test-support/markdown';
 import { documentationPages, text } from '@polder/test-support/tree';
 import { Command } from 'commander';

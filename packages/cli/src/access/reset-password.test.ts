@@ -33,7 +33,7 @@ test('updates a user whose name contains a colon, instead of creating a user fro
   await member.close();
 });
 
-test('replaces a lost password of root, and can create another user with the root role', async () => {
+test('resets a lost root password, and can create another user with the root role', async () => {
   const directory = temporaryDirectory();
   const config = { name: 'm1', members: [{ name: 'm1', id: 1, clientPort: 0 }], dataDirectory: directory };
   await resetLostPassword(config, { name: 'root', password: 'lost' }, terminal);

@@ -51,7 +51,7 @@ async function userExists(member: Member, user: string, signal: AbortSignal): Pr
   }
 }
 
-/** Files written by another user, even root, would be unreadable for the member. */
+/** Files written by another user, even root, would be unreadable by the member. */
 function checkOwner(directory: string): void {
   const owner = statSync(directory, { throwIfNoEntry: false })?.uid;
   if (owner === undefined) {

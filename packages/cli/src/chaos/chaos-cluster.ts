@@ -79,8 +79,8 @@ export class ChaosCluster extends Cluster<ChaosMember> {
   }
 
   /**
-   * Waits until the damaged member, if there is one, votes again and can read all its data. The read also makes it
-   * detect latent bit rot. Returns null, or after the time limit the reason why it is not repaired.
+   * Waits until the damaged member, if any, is a voter again and can read all its data. Reading the data also exposes
+   * latent bit rot. Returns null on success, or a description of the problem on timeout.
    */
   async waitForRepair(limitMs: number, signal: AbortSignal): Promise<string | null> {
     const damagedMember = this.#damagedMember;
@@ -111,7 +111,7 @@ export class ChaosCluster extends Cluster<ChaosMember> {
   async #join(): Promise<void> {
     const [clientPort = 0, peerPort = 0] = await findFreePorts(2);
     const request = { type: 'add', host: HOST, port: peerPort, keepsPlaceFor: 'voter' } as const;
-    this.#joinFailure = 'nobody was asked';
+    this.#joinFailure = 'no join request has completed yet';
     while (!this.#isStopping) {
       const members = this.members.map(({ name, url }) => ({ name, url, pid: null }));
       try {

@@ -47,7 +47,7 @@ export class ChaosMember implements ClusterMember {
   #restartTimer: NodeJS.Timeout | null = null;
   #rules: readonly LinkFault[] = [];
 
-  /** `directory` holds the member's configuration and log file; `data` names its data directory inside it. */
+  /** `directory` holds the member's configuration, its log file, and the subdirectory `dataDirectoryName`. */
   constructor(directory: string, entry: MemberEntry, data: string, observer: MemberObserver) {
     this.entry = entry;
     this.url = `http://${entry.clientHost}:${entry.clientPort}`;
@@ -160,8 +160,8 @@ export class ChaosMember implements ClusterMember {
   }
 
   /**
-   * Resolves when the member has applied these rules. If it is unreachable, resolves after a short wait and sends them
-   * later.
+   * Resolves once the member has applied the rules. If the member is unreachable, resolves after a short wait and keeps
+   * retrying in the background.
    */
   async setLinks(rules: readonly LinkFault[]): Promise<void> {
     this.#rules = rules;

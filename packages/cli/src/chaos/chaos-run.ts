@@ -21,9 +21,7 @@ import type { WorkloadEvent } from './workload/workload.ts';
 /** Generous, to allow for a busy machine. */
 const START_LIMIT_MS = 120_000;
 const RECOVERY_LIMIT_MS = 180_000;
-/**
- * After a full repair, the run waits for this many successful operations, but no longer than `SUCCESS_WAIT_LIMIT_MS`.
- */
+/** Number of successful operations to wait for after a full heal. `SUCCESS_WAIT_LIMIT_MS` bounds the wait. */
 const RECOVERY_SUCCESSES = 50;
 const SUCCESS_WAIT_LIMIT_MS = 30_000;
 const REPAIR_LIMIT_MS = 60_000;
@@ -73,6 +71,7 @@ export type LoadResult =
       readonly workload: {
         readonly name: string;
         readonly summary: readonly string[];
+        /** Whether the workload did enough work for the run to be conclusive. */
         readonly isEnough: boolean;
         readonly events: readonly WorkloadEvent[];
       };

@@ -102,7 +102,7 @@ test('members recover from successive disk stalls, bit rot and wipes', async () 
   expect(leftOut).toEqual({ 'storeRot (another member is still damaged)': 1 });
 });
 
-test('Ctrl-C ends the run, its members and their data', async () => {
+test('Ctrl-C ends the run, stops its members and removes their data', async () => {
   const { code, out, stderr } = await runChaos(['--seed', '1', '--faults', '20'], (line, interrupt) => {
     if (/^\d+\.\d s: member/.test(line)) interrupt();
   });

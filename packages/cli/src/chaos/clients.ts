@@ -209,7 +209,7 @@ export class Clients {
     };
   }
 
-  /** Writes a key that nobody else writes. If that is acknowledged, the key must have the value at the end. */
+  /** Writes a key that nobody else writes. An acknowledged value must still be there at the end of the run. */
   async #writeOnce(client: RecordedClient, member: EtcdClient, timeoutMs: number) {
     const value = `v${++this.#valueCount}`;
     const key = `${this.#prefix}once/${String(this.#valueCount).padStart(6, '0')}`;

@@ -93,7 +93,7 @@ export class Cluster<Member extends ClusterMember = ClusterMember> {
     control: 'operator commands are only simulated',
   };
 
-  /** Lets a new member join, or returns why none can. */
+  /** Adds a new member. Returns null, or the reason why no member can be added. */
   protected join(): string | null {
     return 'these members were not started by this command';
   }
@@ -115,8 +115,8 @@ export class Cluster<Member extends ClusterMember = ClusterMember> {
   }
 
   /**
-   * Waits until all members serve and have applied the same entries. Returns null, or after the time limit the reason
-   * why they have not converged.
+   * Waits until all members are serving and have applied the same entries. Returns null on success, or a description of
+   * the problem on timeout.
    */
   async waitForConvergence(limitMs: number, signal?: AbortSignal): Promise<string | null> {
     let problems: string[] = [];
@@ -135,7 +135,7 @@ export class Cluster<Member extends ClusterMember = ClusterMember> {
     return (await pollUntil(hasConverged, { limitMs, signal })) === null ? problems.join('; ') : null;
   }
 
-  /** Waits until every member answers and knows the same leader in the same term. */
+  /** Waits until every member responds and knows the same leader in the same term. */
   waitForLeader(): Promise<{ readonly leader: Member; readonly term: number }> {
     let statuses: (MemberStatus | null)[] = [];
     const describeStates = (): string[] =>

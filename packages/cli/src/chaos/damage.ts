@@ -7,7 +7,7 @@ import { isStoreName } from '@polder/server';
 const MIN_MEMBERS = 3;
 
 /**
- * Flips one bit in the store's file. The random number `pick` selects a nonzero byte, since most zeros are unused
+ * Flips one bit in the store's file. `randomValue` selects a nonzero byte, since most zeros are unused
  * space. A running member has memory-mapped the file, so it sees the change. Returns false if there is no store yet.
  */
 export function flipStoreBit(directory: string, pick: number): boolean {

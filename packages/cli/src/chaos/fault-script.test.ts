@@ -50,16 +50,16 @@ test.each([
   ['[]', 'it is not a JSON object'],
   ['{"members": 3}', 'it has no list "script"'],
   [scriptJson([]), 'it has no faults'],
-  [scriptJson([faultStep({ type: 'heal' })], { members: 0 }), '"members" is 0, and must be an integer from 1 to 7'],
+  [scriptJson([faultStep({ type: 'heal' })], { members: 0 }), '"members" is 0, but must be an integer from 1 to 7'],
   [scriptJson([{ do: 'fault', fault: { type: 'heal' } }]), 'step 1 of its script needs "atUs"'],
   [scriptJson([{ atUs: 5, fault: { type: 'heal' } }]), 'step 1 of its script needs "do": "fault"'],
   [
     scriptJson([faultStep({ type: 'heal' }), faultStep({ type: 'explode', member: 1 })]),
     'step 2 of its script has the fault "explode"',
   ],
-  [scriptJson([faultStep({ type: 'constructor' })]), 'There are partition, heal'],
+  [scriptJson([faultStep({ type: 'constructor' })]), 'Valid types: partition, heal'],
   [scriptJson([faultStep({ type: 'pause' })]), 'a pause, needs "member": an integer'],
-  [scriptJson([faultStep({ type: 'pause', member: 4 })]), 'names member 4, and there are only 3'],
+  [scriptJson([faultStep({ type: 'pause', member: 4 })]), 'names member 4, but there are only 3'],
   [scriptJson([faultStep({ type: 'restartAll', how: 'softly' })]), 'needs "how": stop, kill or power'],
   [
     scriptJson([faultStep({ type: 'partition', links: [1, 2] })]),
@@ -83,10 +83,10 @@ test('fills in the defaults of process faults', () => {
 
 test.each([
   [{ type: 'killProcess', process: 1 }, 0, 'Name the workload with --workload'],
-  [{ type: 'killProcess', process: 3 }, 2, 'names process 3, and there are only 2'],
-  [{ type: 'cutOff', process: 1, members: [4] }, 2, 'names member 4, and processes reach only 3'],
+  [{ type: 'killProcess', process: 3 }, 2, 'names process 3, but there are only 2'],
+  [{ type: 'cutOff', process: 1, members: [4] }, 2, 'names member 4, but processes reach only 3'],
   [{ type: 'cutOff', process: 1, how: 'gently' }, 2, 'needs "how": silent, answers or reset'],
-  [{ type: 'pause', process: 1 }, 2, 'cannot name a process. Processes have killProcess'],
+  [{ type: 'pause', process: 1 }, 2, 'cannot name a process. Process faults are killProcess'],
 ])('rejects %j with %i processes', (fault, processes, message) => {
   expect(() => parseScript(scriptJson([faultStep(fault)]), processes)).toThrow(message);
 });

@@ -16,7 +16,7 @@ import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
 import { readTextFile } from '../files/text-file.ts';
 import { getFaultDefinition, PROCESS_FAULTS, type ProcessFault } from './workload/process-faults.ts';
 
-/** A fault of members, or of a process of the workload. */
+/** A fault that targets members, or one of the workload's processes. */
 export type AnyFault = Fault | ProcessFault;
 
 export interface TimedFault {
@@ -43,13 +43,13 @@ export function describeAnyFault(fault: AnyFault): string {
     : describeFault(fault);
 }
 
-/** Returns the number of faults, without repairs. */
+/** Returns the number of faults, excluding repair steps. */
 export function countFaults({ faults }: Pick<FaultScript, 'faults'>): number {
   return faults.filter(({ fault }) => !isRepairStep(fault)).length;
 }
 
 export const DEFAULT_MEMBER_COUNT = 3;
-/** The largest recommended cluster size. Traces may name more members, which wait to be added. */
+/** The largest recommended cluster size. A trace may name more members, because it includes spares that join later. */
 export const MAX_MEMBERS = 7;
 /** The election timeout is 100 ms in the simulator, and one second for real members. */
 const TRACE_SLOWDOWN = 10;
@@ -119,21 +119,21 @@ function parseJsonObject(text: string): Fields {
 function parseClusterSize({ members = DEFAULT_MEMBER_COUNT }: Fields, isTrace: boolean): number {
   if (isTrace) return Math.min(Number(members), MAX_MEMBERS);
   if (isIntegerBetween(members, 1, MAX_MEMBERS)) return members;
-  throw scriptError(`"members" is ${JSON.stringify(members)}, and must be an integer from 1 to ${MAX_MEMBERS}`);
+  throw scriptError(`"members" is ${JSON.stringify(members)}, but must be an integer from 1 to ${MAX_MEMBERS}`);
 }
 
 function parseFault(fault: Fields, stepName: string): AnyFault {
   const { type } = fault;
   if (typeof type !== 'string' || !Object.hasOwn(FAULT_DEFINITIONS, type)) {
     throw scriptError(
-      `${stepName} has the fault ${JSON.stringify(type)}. There are ${Object.keys(FAULT_DEFINITIONS).join(', ')}`,
+      `${stepName} has the fault ${JSON.stringify(type)}. Valid types: ${Object.keys(FAULT_DEFINITIONS).join(', ')}`,
     );
   }
   const parsedFault = { ...fault };
   const { fields } = FAULT_DEFINITIONS[type] as (typeof FAULT_DEFINITIONS)[string];
   if ('process' in fault && !('process' in fields)) {
     throw scriptError(
-      `${stepName}, a ${type}, cannot name a process. Processes have ${Object.keys(PROCESS_FAULTS).join(', ')}`,
+      `${stepName}, a ${type}, cannot name a process. Process faults are ${Object.keys(PROCESS_FAULTS).join(', ')}`,
     );
   }
   for (const [name, field] of Object.entries(fields)) {
@@ -149,18 +149,18 @@ function parseFault(fault: Fields, stepName: string): AnyFault {
 function checkMembers(fault: Fault, members: number, stepName: string): void {
   const unknownMember = membersOf(fault).find((member) => member > members);
   if (unknownMember === undefined) return;
-  throw scriptError(`${stepName} names member ${unknownMember}, and there are only ${members}`);
+  throw scriptError(`${stepName} names member ${unknownMember}, but there are only ${members}`);
 }
 
 /** Processes connect only to the initial members. */
 function checkProcess(fault: ProcessFault, processes: number, members: number, stepName: string): void {
   if (processes === 0)
-    throw scriptError(`${stepName} breaks a process of a workload. Name the workload with --workload`);
+    throw scriptError(`${stepName} targets a workload process. Name the workload with --workload`);
   if (fault.process > processes)
-    throw scriptError(`${stepName} names process ${fault.process}, and there are only ${processes}`);
+    throw scriptError(`${stepName} names process ${fault.process}, but there are only ${processes}`);
   const unknownMember = fault.type === 'cutOff' ? fault.members?.find((member) => member > members) : undefined;
   if (unknownMember !== undefined)
-    throw scriptError(`${stepName} names member ${unknownMember}, and processes reach only ${members}`);
+    throw scriptError(`${stepName} names member ${unknownMember}, but processes reach only ${members}`);
 }
 
 function isIntegerBetween(value: unknown, from: number, to: number): value is number {

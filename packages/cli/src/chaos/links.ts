@@ -46,8 +46,8 @@ export class Links {
   }
 
   /**
-   * Applies the simulator's network conditions as far as real links can: they drop frames, or delay all of them by the
-   * mean latency. They cannot do both, so loss takes precedence. Returns whether either applies.
+   * Approximates the simulator's network conditions. A real link can either drop frames or delay them by the mean
+   * latency, but not both, so loss takes precedence. Returns whether any loss or delay is in effect.
    */
   setConditions({ lossPerMillion, latency }: NetworkConditions, slowdown: number): boolean {
     this.#lossRate = lossPerMillion / 1_000_000;

@@ -37,7 +37,7 @@ export class MemberListener {
     this.#log = log;
   }
 
-  /** Listens until the signal aborts, through all restarts of the member. */
+  /** Listens until the signal aborts, across restarts of the member. */
   async listen(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       const { hostname, port } = this.#url;
@@ -67,8 +67,8 @@ export class MemberListener {
   }
 
   /**
-   * Waits until the member serves. If it gave up catching up with its peers (`alone`), records that, because its reads
-   * may then be stale.
+   * Waits until the member is serving. If the member has stopped trying to catch up with its peers (`alone`), this is
+   * logged, because its reads may then be stale.
    */
   async #waitUntilServing(member: GrpcClient, signal: AbortSignal): Promise<void> {
     while (!signal.aborted && !member.closed) {

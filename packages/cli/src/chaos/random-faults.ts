@@ -26,11 +26,11 @@ import { CUT_MODES, type ProcessFault } from './workload/process-faults.ts';
 /** The average time from one fault to the next. Members need about two seconds to elect a leader. */
 const FAULT_INTERVAL_US = 1_000_000;
 /**
- * The same average with a workload. Its processes have their own faults, which only matter while the cluster is
- * available.
+ * The average time between member faults when a workload runs. It is longer, because faults of workload processes only
+ * matter while the cluster is available.
  */
 const WORKLOAD_FAULT_INTERVAL_US = 8_000_000;
-/** With a workload, a full repair is followed by this long without faults, so that its check can verify liveness. */
+/** Length of the fault-free period after each full heal, in which a workload's check can verify liveness. */
 const WORKLOAD_FAULT_FREE_US = 30_000_000;
 /** The longest time between two faults of a process, and the longest fault. */
 const MAX_PROCESS_FAULT_GAP_US = 20_000_000;

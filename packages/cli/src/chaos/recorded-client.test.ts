@@ -17,7 +17,7 @@ const EMPTY_FRAME = Buffer.alloc(5);
 const AMBIGUOUS_ERRORS: readonly ErrorStatus[] = [
   [14, 'connection lost'],
   [4, 'no answer'],
-  [2, 'no code that anybody knows'],
+  [2, 'unrecognized error'],
 ];
 const INVALID_ARGUMENT: ErrorStatus = [3, 'etcdserver: key is not provided'];
 const NO_LEADER: ErrorStatus = [14, 'etcdserver: no leader'];
@@ -37,7 +37,7 @@ beforeEach(async () => {
   const seenSessions = new Set<Http2Session | undefined>();
   server = createServer();
   server.on('stream', (stream, { ':path': path }) => {
-    // A client first sends requests of its own: a member list and a check of its read permission.
+    // A client first sends setup requests: a member list and a check of its read permission.
     const isSetupRequest = path === '/etcdserverpb.Cluster/MemberList' || !seenSessions.has(stream.session);
     if (path !== '/etcdserverpb.Cluster/MemberList') seenSessions.add(stream.session);
     if (!isSetupRequest) requestCount++;
@@ -96,7 +96,7 @@ test('a write without a leader is retried, fails definitely, and says what the c
   await expect(runCommand('write', url)).rejects.toMatchObject({ exitCode: ExitCode.failure, message });
 });
 
-test('reports the rejection of one member rather than a failure to connect to another', async () => {
+test('prefers a rejection by one member to a connection failure with another', async () => {
   alwaysFailWith(NO_LEADER);
   const message = expect.stringMatching(/^No leader/) as string;
   await expect(runCommand('write', url, unreachableUrl)).rejects.toMatchObject({ exitCode: ExitCode.failure, message });

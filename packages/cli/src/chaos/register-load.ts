@@ -87,7 +87,7 @@ export class RegisterLoad implements Load {
     }
   }
 
-  /** Every watch must deliver every event, including those from while its member was down. */
+  /** Every watch must deliver every event, including events committed while its member was down. */
   async #waitForWatches({ members }: ChaosCluster): Promise<void> {
     const { signal, failures } = this.#context;
     const lastRevision = Math.max(...members.map(({ name }) => this.#revisions.newest(name)));

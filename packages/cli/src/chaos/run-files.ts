@@ -1,4 +1,4 @@
-/** The directory of a run: the data of its members while it lasts, and its report afterwards. */
+/** The paths in a run's directory, which holds the members' data during the run and the report afterwards. */
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { formatHistory } from '@polder/core/checkers';

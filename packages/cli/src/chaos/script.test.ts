@@ -4,7 +4,7 @@ import { pollUntil, runScript, type Step } from './script.ts';
 const HOUR_MS = 3_600_000;
 const failingStep: Step<string> = {
   description: 'fail',
-  expects: () => Promise.reject(new Error('it did not follow')),
+  expects: () => Promise.reject(new Error('expectation not met')),
 };
 const step = (fault: string, afterMs = 0): Step<string> => ({ description: fault, afterMs, do: () => [fault] });
 
@@ -19,13 +19,13 @@ test('injects a step’s faults before awaiting its expectation, and continues a
     apply: (fault) => calls.push(fault),
     onStep: (description, { isOk, text }) => calls.push(`${description} ${isOk} ${text}`),
   });
-  expect(calls).toEqual(['a', 'b', 'cut true after a,b', 'fail false it did not follow', 'c', 'c true ']);
+  expect(calls).toEqual(['a', 'b', 'cut true after a,b', 'fail false expectation not met', 'c', 'c true ']);
 });
 
 test('a failed step ends the script if there is no onStep callback', async () => {
   const calls: string[] = [];
   await expect(runScript([failingStep, step('a')], { apply: (fault) => calls.push(fault) })).rejects.toThrow(
-    'did not follow',
+    'expectation not met',
   );
   expect(calls).toEqual([]);
 });

@@ -17,7 +17,7 @@ export interface Step<Fault> {
    * Returns the faults to inject, all concurrently. It may inspect the cluster first, for example to find the leader.
    */
   readonly do?: () => readonly Fault[] | Promise<readonly Fault[]>;
-  /** Waits for the expected outcome and describes it, or throws. `doneMs` is when the faults were injected. */
+  /** Waits for the expected outcome and describes it, or throws. It receives the time at which the faults were injected. */
   readonly expects?: (doneMs: number) => Promise<string | void>;
 }
 

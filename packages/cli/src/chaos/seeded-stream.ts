@@ -1,7 +1,8 @@
 import { draw, scaled } from '@polder/core';
 
 /**
- * The purpose of a random stream. With one stream per purpose, drawing more values for one does not change the others.
+ * The purpose of a random stream. Each purpose has its own stream, so extra values taken from one stream do not affect
+ * the others.
  */
 export const StreamPurpose = {
   latency: 1,

@@ -61,7 +61,7 @@ test('rejects the history if any acknowledged write that was read is removed', (
 
 test('the final read of a key finds that its last acknowledged write is lost', () => {
   const write = recordedHistory.findLast((event) => isAcknowledgedWrite(event) && event.key.includes('/once/'));
-  if (write === undefined) throw new Error('the recorded history holds such a write');
+  if (write === undefined) throw new Error('the recorded history has no write-once key');
   const historyWithLoss = recordedHistory.map((event) =>
     isReadOf(write.value)(event) ? { ...event, value: null } : event,
   );

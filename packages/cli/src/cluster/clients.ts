@@ -28,7 +28,10 @@ export function toCommandError(error: ClientError): CommandError {
   return new CommandError(exitCode, error.message, { cause: error });
 }
 
-/** Tries to log in, to find out whether `--user a:b` is a name with a colon, whose password is in POLDER_PASSWORD. */
+/**
+ * Returns whether `--user a:b` is a user name that contains a colon (with the password in POLDER_PASSWORD), rather than
+ * name:password. It finds out by trying to log in both ways.
+ */
 export async function isWholeName(flags: ClusterFlags): Promise<boolean> {
   if (!isAmbiguousUser(flags, process.env)) return false;
   return (await isLoginRejected(flags)) === true && (await isLoginRejected({ ...flags, isWholeName: true })) === false;

@@ -27,7 +27,7 @@ export interface MemberEntry {
 /** The content of DIR/cluster.json, which `polder up` writes for the commands in other terminals. */
 export interface ClusterFile {
   readonly version: number;
-  /** The cluster's name. Members reject peers that present another one. */
+  /** The cluster's name. Members reject peers that present a different name. */
   readonly cluster: string;
   readonly breakable: boolean;
   /** The process ID of `polder up`, or 0 while the cluster is stopped. */
@@ -52,7 +52,7 @@ export function clusterFilePath(directory: string): string {
   return join(directory, 'cluster.json');
 }
 
-/** Writes the file for its owner only, because its token allows killing the members. */
+/** Writes the file with owner-only permissions, because its token can be used to kill the members. */
 export function writeClusterFile(directory: string, cluster: ClusterFile): void {
   writeAtomically(clusterFilePath(directory), `${JSON.stringify(cluster, null, 2)}\n`);
 }

@@ -30,6 +30,6 @@ test.each([undefined, '', 'secret', 'Bearer', 'Bearer secre', 'Bearer secrets', 
   },
 );
 
-test('performs nothing for a GET request', async () => {
+test('ignores the action in a GET request', async () => {
   expect(await send('Bearer secret', 'GET')).toEqual([404, []]);
 });

@@ -10,8 +10,7 @@ export const MEMBER_ACTIONS = ['fail', 'recover', 'pause', 'resume'] as const;
 export type MemberAction = (typeof MEMBER_ACTIONS)[number];
 
 /**
- * `join` and `forget` are used by `polder member`: to start a process that waits to be added, and to drop a removed
- * one.
+ * `polder member` uses `join` to start the process of a new member, and `forget` to stop supervising a removed member.
  */
 export type ControlRequest =
   | { readonly type: MemberAction }
@@ -86,7 +85,7 @@ function isMemberAction(text: string | undefined): text is MemberAction {
   return (MEMBER_ACTIONS as readonly (string | undefined)[]).includes(text);
 }
 
-/** Whether the `polder up` that wrote this file still runs. */
+/** Whether the `polder up` that wrote this file is still running. */
 export async function isControlled({ control }: ClusterFile): Promise<boolean> {
   try {
     const response = await fetch(control.url, {

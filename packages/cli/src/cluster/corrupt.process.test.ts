@@ -43,7 +43,7 @@ async function polder(...words: string[]): Promise<string> {
 
 it.each(BYZANTINE_FAULTS)('with one Byzantine member of four, the others keep serving and agree: %s', async (fault) => {
   const file = readClusterFile(directory);
-  if (file === null) throw new Error('the cluster runs');
+  if (file === null) throw new Error('the cluster file is missing');
   const [byzantine, ...honest] = file.members;
   const flagsFor = (member: (typeof honest)[number]) => [
     '--endpoints',

@@ -9,7 +9,7 @@ import { makeCertificates } from '../up/certificates.ts';
 
 let directory: string;
 let member: Member;
-/** Connection flags with a certificate that names no user, and with one whose user has no password. */
+/** `anonymousFlags` presents a certificate without a user. `adminFlags` presents that of a user without a password. */
 let anonymousFlags: string[];
 let adminFlags: string[];
 
@@ -65,7 +65,7 @@ async function run(...args: string[]): Promise<{ code: number; stderr: string }>
   return { code: await runProgram(args, terminal), stderr };
 }
 
-test('a certificate is enough for every command, if its user has no password', async () => {
+test('a certificate alone authenticates every command for a user without a password', async () => {
   for (const args of [
     ['put', 'key', 'value'],
     ['snapshot', 'save', join(directory, 'backup')],
@@ -89,7 +89,7 @@ test('--user is a name with its password, or a name with a colon whose password 
   for (const [user, password] of [
     ['team:ann', undefined],
     ['team:ann', 'secret'],
-    ['team:ann', 'of another user'],
+    ['team:ann', 'unrelated password'],
     ['team', 'ann'],
   ] as const) {
     vi.stubEnv('POLDER_PASSWORD', password);

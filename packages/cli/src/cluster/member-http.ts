@@ -141,7 +141,7 @@ export function knowsLeader(status: MemberStatus): boolean {
   return isLeader(status) || (status.leader !== null && status.leader !== 0 && status.leader !== '');
 }
 
-/** Returns false for a process that waits to be added to the cluster. */
+/** Returns false for a process that is waiting to be added to the cluster. */
 export function isMember(status: MemberStatus): boolean {
   return status.members.some(({ id }) => id === status.id);
 }

@@ -52,7 +52,7 @@ Modes:
   stale        sends every client its first response again
   slow         as the primary, holds each request until just before the timeout`;
 
-/** Adds the commands that stop members and disturb their links. */
+/** Adds the commands that stop members and inject link faults. */
 export function addFaults(program: Command, terminal: Terminal): void {
   addMemberFaults(program, terminal);
   addPartitions(program, terminal);

@@ -6,7 +6,7 @@ export interface UserOptions {
   /** The user, as NAME or NAME:PASSWORD. */
   readonly user?: string;
   readonly passwordFile?: string;
-  /** Whether `user` is only a name, with a colon in it. Default: what follows the colon is the password. */
+  /** Whether all of `user` is the name, even though it contains a colon. By default, the password follows the colon. */
   readonly isWholeName?: boolean;
 }
 

@@ -19,7 +19,7 @@ export interface GivenValues extends FirstValues {
 const SEEN = 'seen';
 const MAX_SHOWN_KEYS = 8;
 
-/** Parses one `--first-value` and adds it to those before it. */
+/** Parses one `--first-value` flag, and merges it with the earlier flags. */
 export function addFirstValue(text: string, before: GivenValues = {}): GivenValues {
   if (text === SEEN) return { ...before, seen: true };
   const forAll = tryParseJson(text);

@@ -7,8 +7,8 @@ import {
 } from '@polder/core/checkers';
 
 /**
- * Calls `checkLinearizable`. If the operations fit several models, as reads alone do, all of these models must give the same
- * result; otherwise the verdict is undecided.
+ * Calls `checkLinearizable`. If the operations fit several models (a read-only history does, for example), all of those
+ * models must agree. Otherwise the verdict is undecided.
  */
 export function checkOperations(events: readonly HistoryEvent[], options: CheckOptions): Verdict {
   const verdict = checkLinearizable(events, options);

@@ -17,7 +17,7 @@ export const TRANSACTION_MODELS = [
 
 const SHOWN_VIOLATIONS = 5;
 const EMPTY_KEYS_ADVICE =
-  'this assumes that the keys held nothing at first; if they did, let the file begin with a transaction that wrote it';
+  'this assumes that all keys were initially empty; if not, start the file with a transaction that writes their values';
 
 /**
  * Whether to check transactions: the model is an isolation level, or no model is given and the history has
@@ -37,7 +37,7 @@ export function checkTransactionHistory(
   });
   const other = events.findIndex(({ f }) => f !== 'txn');
   if (other < 0) return verdict;
-  // The other operation may have written what a transaction read.
+  // A non-transactional operation may have written a value that a transaction read.
   const reason = `${where(other)} is not a transaction; check transactions and other operations separately`;
   return { ...verdict, result: 'unknown', reason };
 }
@@ -53,8 +53,8 @@ export function formatTransactionVerdict(verdict: TransactionVerdict): string {
     if (more > 0) lines.push(`  … and ${more} more`);
     if (violations.some(({ anomaly }) => anomaly === 'thin-air-read')) lines.push(EMPTY_KEYS_ADVICE);
   }
-  if (verdict.caveat !== undefined) lines.push(`this is no proof: ${verdict.caveat}`);
-  if (kinds.length > 0) lines.push(`seen too, but ${model} allows it: ${kinds.join(', ')}`);
+  if (verdict.caveat !== undefined) lines.push(`this is not a proof: ${verdict.caveat}`);
+  if (kinds.length > 0) lines.push(`also found, but ${model} allows it: ${kinds.join(', ')}`);
   return lines.join('\n');
 }
 

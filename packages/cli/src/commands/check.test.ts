@@ -52,7 +52,7 @@ test('rejects a file that is not a history, and names the detected format', asyn
   expect((await check('Polder\n')).progress).not.toContain('Is it a recorded history?');
 });
 
-test('describes a violation, with the shortest invalid prefix and a valid order of the operations before', async () => {
+test('describes a violation with the shortest invalid prefix and a valid order leading up to it', async () => {
   const { out } = await check(LOG.replace('VALUE', '2'));
   expect(out.split('\n')).toEqual([
     'cas-register: operations on 1 keys: read 1 ok, 0 failed, 0 unknown; write 1 ok, 0 failed, 0 unknown; cas 0 ok, 0 failed, 0 unknown',
@@ -80,7 +80,7 @@ test('says how to check a part of a file that is too large', () => {
   writeFileSync(path, '');
   truncateSync(path, 600 * 2 ** 20);
   expect(() => checkFile(path)).toThrow(
-    /MiB can be read, and the file has 600 MiB\..*one key.*grep .*first events.*head/s,
+    /MiB can be read, but the file is 600 MiB\..*one key.*grep .*first events.*head/s,
   );
 });
 
@@ -133,7 +133,7 @@ test('checks transactions with their default model, or with --model', async () =
   );
   const weaker = await check(skew, '--model', 'snapshot-isolation');
   expect(weaker.code).toBe(0);
-  expect(weaker.out).toContain('seen too, but snapshot-isolation allows it: G2-item');
+  expect(weaker.out).toContain('also found, but snapshot-isolation allows it: G2-item');
   // A write outside of the transactions may explain their reads.
   expect((await check(`${skew}\n${event(0, 'invoke', 'write', 1)}`)).code).toBe(2);
 });
@@ -141,10 +141,10 @@ test('checks transactions with their default model, or with --model', async () =
 test('initial values for transactions are given as a first transaction', async () => {
   const read = event(0, 'invoke', 'txn', [['r', 'x', null]]);
   const answer = event(0, 'ok', 'txn', [['r', 'x', 100]]);
-  expect((await check(`${read}\n${answer}`)).out).toContain('let the file begin with a transaction that wrote it');
+  expect((await check(`${read}\n${answer}`)).out).toContain('start the file with a transaction that writes');
   const first = ['invoke', 'ok'].map((type) => event(1, type, 'txn', [['w', 'x', 100]])).join('\n');
   expect((await check(`${first}\n${read}\n${answer}`)).code).toBe(0);
-  expect((await check(`${read}\n${answer}`, '--first-value', '100')).progress).toContain('Let the file begin with');
+  expect((await check(`${read}\n${answer}`, '--first-value', '100')).progress).toContain('Start the file with');
 });
 
 test('reports ignored lines, and is undecided if one may have been an operation', async () => {
@@ -168,7 +168,7 @@ test('is undecided if several models fit, with different results', async () => {
   expect((await check(empty, '--model', 'set')).code).toBe(0);
 });
 
-test('escapes control characters from a file, also in JSON', async () => {
+test('escapes control characters from a file, in both text and JSON output', async () => {
   const text = [event(0, 'invoke', 'read'), event(0, 'ok', 'read', '\u001b[2J\u009b2J\u202e')].join('\n');
   const { out } = await check(text);
   expect(out).toContain('\\u001b[2J\\u009b2J\\u202e');

@@ -110,7 +110,7 @@ function checkHistory(
   if (firstRevision !== undefined) throw invalidFirstValueError('--first-revision is only for the model kv');
   if (shouldCheckTransactions(events, model)) {
     if (firstValue !== undefined)
-      throw invalidFirstValueError('Let the file begin with a transaction that wrote the first values');
+      throw invalidFirstValueError('Start the file with a transaction that writes the initial values');
     const verdict = markUndecided(checkTransactionHistory(events, model, where), doubt);
     return { verdict, text: formatTransactionVerdict(verdict) };
   }

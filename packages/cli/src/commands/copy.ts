@@ -33,7 +33,7 @@ export function addCopy(program: Command, terminal: Terminal): void {
     .requiredOption('--from <list>', 'endpoints of the source: host:port,host:port')
     .requiredOption('--to <list>', 'endpoints of the target')
     .option('--once', 'end as soon as both clusters are equal')
-    .option('--replace', 'delete what the target has, unless the source has it too')
+    .option('--replace', 'delete keys that exist only in the target')
     .option('--no-raise', "leave the target's revision as it is; fencing tokens may then repeat")
     .option('--json', 'print the result as JSON')
     .optionsGroup('Options to connect to both clusters:')
@@ -108,7 +108,10 @@ async function connectOptions(
   return { tls: list.includes('https://') ? credentialsFor('https:') : undefined, user: login ?? undefined };
 }
 
-/** Tracks the copy's phase: Ctrl-C finishes the copy while it follows new writes, and interrupts it before that. */
+/**
+ * Tracks the copy's phase, which decides what Ctrl-C does: it aborts the initial copy, but finishes cleanly once the
+ * copy is following new writes.
+ */
 class PhaseTracker {
   readonly #terminal: Terminal;
   readonly #stop = new AbortController();

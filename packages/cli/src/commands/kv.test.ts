@@ -26,13 +26,13 @@ async function runForOutput(...args: string[]): Promise<Buffer> {
   return Buffer.concat(written);
 }
 
-test('prints binary values unchanged, also from transactions', async () => {
+test('prints binary values unchanged, including in transaction results', async () => {
   const expected = Buffer.concat([Buffer.from('bytes\n'), BINARY, Buffer.from('\n')]);
   expect(await runForOutput('get', 'bytes')).toEqual(expected);
   expect(await runForOutput('txn', '--then', 'get bytes')).toEqual(Buffer.concat([Buffer.from('SUCCESS\n'), expected]));
 });
 
-test('JSON has binary values as base64', async () => {
+test('encodes binary values as base64 in JSON', async () => {
   const got = await runForOutput('get', 'bytes', '--json');
   expect(JSON.parse(got.toString())).toMatchObject({ kvs: [{ key: 'bytes', valueBase64: '/wD+' }] });
   const read = await runForOutput('txn', '--then', 'get bytes', '--json');

@@ -18,7 +18,7 @@ const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 const ALL_FOLLOWING_KEYS = Uint8Array.of(0);
 const EMPTY = new Uint8Array(0);
 
-/** The timeout for a response that a quorum confirms. It is longer than an election. */
+/** Timeout for a linearizable request. It is long enough to outlast an election. */
 const LEADER_TIMEOUT_MS = 3_000;
 
 export interface KvOptions {

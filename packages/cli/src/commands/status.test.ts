@@ -43,7 +43,7 @@ const rows = [
   toStatusRow(memberEntry('m5', 105), cutOff, voters(5)),
 ];
 
-test('status --json has exactly the documented fields, also for stopped members', () => {
+test('status --json has exactly the documented fields, even for stopped members', () => {
   expect(JSON.parse(formatStatusJson(rows))).toEqual({
     members: [
       {
@@ -92,7 +92,7 @@ test('a member without a majority is partitioned: two of three are a majority, t
   expect(toStatusRow(memberEntry('m1', 1), { ...leader, peersReachable: [] }, voters(1)).state).toBe('healthy');
 });
 
-test('learners do not count for a majority, and a member that waits to be added is joining', () => {
+test('learners do not count toward a majority, and a member waiting to be added is "joining"', () => {
   const learner = { ...leader, name: 'm5', id: 5, role: 'follower', peersReachable: ['m1', 'm2'] };
   expect(toStatusRow(memberEntry('m5', 1), learner, voters(4))).toMatchObject({
     role: 'learner',

@@ -90,7 +90,7 @@ export function toStatusRow(
   };
 }
 
-/** Explains why a new cluster has no leader yet. Returns null if it had one. */
+/** Explains why a new cluster has no leader yet. Returns null if the cluster has ever elected a leader. */
 export function explainMissingLeader(rows: readonly StatusRow[]): string | null {
   const founders = rows.filter(({ state }) => state !== 'failed' && state !== 'joining');
   const isNew = founders.length > 0 && founders.every(({ commit, role }) => commit === 0 && role !== 'leader');

@@ -67,7 +67,7 @@ export async function watch(
   }
 }
 
-/** Returns the store's current revision. Fails if there is no leader now, although a running watch waits for one. */
+/** Returns the store's current revision. Unlike a running watch, which waits for a leader, this fails without one. */
 async function readRevision(located: LocatedCluster, { key }: Range): Promise<number> {
   try {
     const request = { key, countOnly: true };

@@ -17,7 +17,7 @@ function file(content: string | Uint8Array): string {
   return path;
 }
 
-test('decodes a complete file, also if it is longer than a chunk', () => {
+test('decodes a complete file, even if it is longer than a chunk', () => {
   expect(readTextFile(file(Buffer.from('\ufeffcafé\r\n', 'utf16le')))).toBe('café\n');
   expect(readTextFile(file(''))).toBe('');
   const long = 'é\n'.repeat(1_000_000);
@@ -28,7 +28,7 @@ test('decompresses a gzip file, up to the size limit', () => {
   const packed = gzipSync('café\n'.repeat(100_000));
   expect(readTextFile(file(packed))).toBe('café\n'.repeat(100_000));
   expect(() => readTextFile(file(packed), 'Read a part.', 1 << 17)).toThrow(
-    /^At most 0 MiB can be read, and the file has more/,
+    /^At most 0 MiB can be read, but the file is larger/,
   );
   expect(() => readTextFile(file(packed.subarray(0, 100)))).toThrow(/^The gzip file is damaged or cut short: /);
 });
@@ -36,7 +36,7 @@ test('decompresses a gzip file, up to the size limit', () => {
 test('rejects a file that is too large before reading it, and explains the limit', () => {
   const megabyte = 1 << 20;
   expect(() => readTextFile(file('x'.repeat(2 * megabyte)), 'Read a part.', megabyte)).toThrow(
-    /^At most 1 MiB can be read, and the file has 2 MiB\. Read a part\.\nOr raise the limit.*NODE_OPTIONS=--max-old-space-size=\d+$/,
+    /^At most 1 MiB can be read, but the file is 2 MiB\. Read a part\.\nOr raise the limit.*NODE_OPTIONS=--max-old-space-size=\d+$/,
   );
 });
 

@@ -72,7 +72,7 @@ function decompress(bytes: Uint8Array, maxBytes: number, advice: string): Uint8A
   }
 }
 
-/** Reads a chunk, and waits while a pipe is empty. Node makes some pipes non-blocking, and reading them fails then. */
+/** Reads a chunk. Node makes some pipes non-blocking, so an empty pipe fails with EAGAIN and must be polled. */
 function readChunk(file: number, chunk: Buffer): number {
   for (;;) {
     try {
@@ -94,8 +94,8 @@ function maxFileBytes(): number {
 
 /** `size` is null if the total size is unknown, as for a pipe. */
 function tooLargeError(size: number | null, maxBytes: number, advice: string): CommandError {
-  const sizeText = size === null ? 'has more' : `has ${Math.ceil(size / MIB)} MiB`;
-  const limit = `At most ${Math.floor(maxBytes / MIB)} MiB can be read, and the file ${sizeText}`;
+  const sizeText = size === null ? 'is larger' : `is ${Math.ceil(size / MIB)} MiB`;
+  const limit = `At most ${Math.floor(maxBytes / MIB)} MiB can be read, but the file ${sizeText}`;
   const mayFit = maxBytes < MAX_STRING_BYTES && (size ?? 0) <= MAX_STRING_BYTES;
   const memory = Math.ceil((MAX_STRING_BYTES / MIB) * MEMORY_PER_BYTE);
   const raiseLimitAdvice = `Or raise the limit to ${MAX_STRING_BYTES / MIB} MiB: NODE_OPTIONS=--max-old-space-size=${memory}`;

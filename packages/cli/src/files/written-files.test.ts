@@ -37,7 +37,7 @@ test('a new directory and its new parents survive a power loss, and have the giv
   expect([readMode(join(directory, 'a')), readMode(join(directory, 'a', 'b'))]).toEqual([0o700, 0o700]);
 });
 
-test('a power loss leaves the old or the new progress of a campaign, never half a file', async () => {
+test('a power loss leaves either the old or the new resume file, never a partial one', async () => {
   const directory = temporaryDirectory();
   const identity = { scenario: 'raft', hash: '0', hashOfSeed: 1 };
   const progress = { done: [], report: {} as ResumeFile['report'], realMs: 0 };

@@ -69,7 +69,7 @@ export function asCommandError(type: 'read' | 'write', error: ClientError): Comm
   return new CommandError(ExitCode.failure, `${problem}${consequence}. ${quorumAdvice()}`, { cause: error });
 }
 
-/** Whether no member has received a request. */
+/** Whether the request failed before it was sent to any member. */
 function wasNeverSent({ cause }: ClientError): boolean {
   return (cause as { readonly neverSent?: boolean } | undefined)?.neverSent === true;
 }

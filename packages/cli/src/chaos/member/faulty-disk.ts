@@ -27,7 +27,7 @@ export class FaultyDisk {
     for (const wake of this.#stalledWakers.splice(0)) wake();
   }
 
-  /** Resolves when the file with this name is not stalled. The directory itself has the empty name. */
+  /** Resolves once the named file is no longer stalled. An empty name stands for the directory itself. */
   async #waitWhileStalled(name: string): Promise<void> {
     while (this.#conditions.stalledPrefix !== null && name.startsWith(this.#conditions.stalledPrefix)) {
       await new Promise<void>((wake) => this.#stalledWakers.push(wake));
@@ -39,7 +39,7 @@ export class FaultyDisk {
     this.#failure = failure;
   }
 
-  /** Reports the free space to the member's disk space check. */
+  /** Reports the simulated free space to the member's disk space check. */
   async spaceOf(): Promise<typeof NO_FREE_SPACE> {
     return this.#conditions.isFull ? NO_FREE_SPACE : AMPLE_FREE_SPACE;
   }

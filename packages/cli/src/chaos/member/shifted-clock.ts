@@ -11,7 +11,10 @@ export class ShiftedClock {
   #sinceNs = this.#monotonicNs();
   #aheadNs = 0n;
 
-  /** Patches the functions that read the time. Timers are not affected, but members read the clock when one fires. */
+  /**
+   * Patches the functions that read the time. Timers are not affected, but members read the clock whenever a timer
+   * fires.
+   */
   install(): void {
     const monotonicNs = (): bigint => this.#monotonicNs() + this.#driftNs();
     const hrtime = (since: readonly [number, number] = [0, 0]): [number, number] => {
@@ -24,7 +27,7 @@ export class ShiftedClock {
     Date.now = () => this.#wallMs() + this.#conditions.aheadMs + Math.round(Number(this.#driftNs()) / 1e6);
   }
 
-  /** Time that has already passed does not change, so the monotonic clock never jumps. */
+  /** A new drift rate applies only from now on, so the monotonic clock never jumps. */
   set conditions(conditions: ClockConditions) {
     this.#aheadNs = this.#driftNs();
     this.#sinceNs = this.#monotonicNs();

@@ -107,7 +107,7 @@ test('a full disk rejects writes, and failNext fails only one operation', async 
   expect(readContent('log')).toBe('text, more');
 });
 
-test('a renamed directory keeps its files, and a new one with the old name inherits none', async () => {
+test('a renamed directory keeps its files, and a new directory with the old name starts empty', async () => {
   await append('log', 'text', true);
   await syncDirectory();
   await disk.fileSystem.rename(dataDirectory, join(directory, 'aside'));

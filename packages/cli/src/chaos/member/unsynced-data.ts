@@ -36,7 +36,7 @@ export class UnsyncedData {
   readonly #recordPath: string;
   readonly #record: SyncRecord;
 
-  /** `data` is the member's directory. `recordPath` is the directory for the record, on the same disk. */
+  /** `recordPath` is the directory for the sync record. It must be on the same disk as `dataDirectory`. */
   constructor(data: string, recordPath: string) {
     mkdirSync(recordPath, { recursive: true, mode: 0o700 });
     this.#dataDirectory = data;
@@ -76,7 +76,7 @@ export class UnsyncedData {
     this.#write();
   }
 
-  /** Call this before a directory is synced, and the function that it returns afterwards. */
+  /** Call this before syncing a directory. Call the returned function once the sync has completed. */
   onDirectorySync(directory: string): () => void {
     // A member also syncs the parents of its directory, which contain unrelated files.
     if (relative(this.#dataDirectory, directory).startsWith('..')) return () => undefined;

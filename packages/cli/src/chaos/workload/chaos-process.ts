@@ -19,7 +19,7 @@ const RESTART_AFTER_MS = 1_000;
 export interface ProcessStateMessage {
   readonly name: string;
   readonly endpoints: readonly string[];
-  /** The reading of the system's monotonic clock to which event times are relative. */
+  /** The origin of event times, on the system's monotonic clock. */
   readonly originMs: number;
   readonly clock: ClockConditions;
   readonly isEnding: boolean;
@@ -33,6 +33,7 @@ interface ProcessOptions {
   /** Client ports of the members, in the order of their IDs. */
   readonly ports: readonly number[];
   readonly originMs: number;
+  /** Called for each successful operation that the process records. */
   readonly onAnswer: () => void;
   /** Called when the process exits before its work is done, without having been killed. */
   readonly onStopped: (lastLines: string) => void;
@@ -186,7 +187,7 @@ export class TcpProxy {
     return this;
   }
 
-  /** Cuts the connections in the given mode, or restores them for null. */
+  /** Cuts the connections in the given mode. Passing null restores them. */
   setCut(cut: CutMode | null): void {
     this.#cut = cut;
     for (const [downstream, upstream] of this.#pairs) this.#updatePipes(downstream, upstream);

@@ -76,7 +76,7 @@ test.each<[string, UntimedEvent[], Partial<FinalState>]>([
     [...addEvents('info', 'a'), ...addEvents('invoke', 'b')],
     completedState('a'),
   ],
-  ['an unacknowledged add that took effect after the last worker', addEvents('info', 'a'), { queued: onlyJobA }],
+  ['an unacknowledged add that took effect after the last worker exited', addEvents('info', 'a'), { queued: onlyJobA }],
   ['a rejected job that does not exist', addEvents('fail', 'a'), {}],
   [
     'jobs of two processes in the order of their clocks',
@@ -93,14 +93,14 @@ test.each<[string, UntimedEvent[], Partial<FinalState>]>([
     [...addEvents('fail', 'x', { wallMs: 9 }), ...keyedAddEvents('a', 1), ...keyedAddEvents('b', 2, 'p2.1')],
     completedState('b', 'a'),
   ],
-  ['a holder whose record comes after that of the next one', [holdEvent('p2.1', 10, 20), holdEvent('p1.1', 0, 10)], {}],
+  ['consecutive holds that were recorded out of order', [holdEvent('p2.1', 10, 20), holdEvent('p1.1', 0, 10)], {}],
   [
     'jobs that overtake within the limit of their group',
     bulkAddEvents(2, 'a', 'b', 'c'),
     completedState('b', 'c', 'a'),
   ],
   ['as many holders as the limit allows', holdsWithLimitThree([0, 9], [1, 3], [2, 9], [3, 9]), {}],
-  ['holders of different things', [holdEvent('p1.1', 0, 20), holdEvent('p2.1', 0, 20, 'key 1')], {}],
+  ['holders of different resources', [holdEvent('p1.1', 0, 20), holdEvent('p2.1', 0, 20, 'key 1')], {}],
   ['a late write that the store rejected', [writeEvent(5, 8), writeEvent(3, 9, 'fail')], {}],
 ])('accepts %s', (_, events, stored) => {
   expect(check(events, stored).findings).toEqual([]);

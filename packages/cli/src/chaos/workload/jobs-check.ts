@@ -34,6 +34,7 @@ export interface AddRecord {
 
 /** The value of `hold` events: during this interval the process knew that it held the lock, a job or a group's slot. */
 export interface Hold {
+  /** The resource that was held. */
   readonly what: string;
   /** Maximum number of concurrent holders. Default: 1. */
   readonly limit?: number | undefined;
@@ -42,7 +43,7 @@ export interface Hold {
   readonly toMs: number;
 }
 
-/** The value of `write` events: a transaction fenced by the lock's `held`. */
+/** The value of `write` events: a transaction fenced by the lock's `held` condition. */
 export interface WriteRecord {
   readonly token: number;
   readonly revision: number;
@@ -112,7 +113,7 @@ function checkJob(
   if (stored.failed.has(name)) return `${job} was dead-lettered.`;
   const isQueued = stored.queued.has(name);
   if (isQueued && completionCount === 1) return `${job} is done, and still in the queue.`;
-  // An add with an unknown outcome may be applied after the last worker has ended, so only acknowledged ones count.
+  // Only acknowledged jobs count as stuck: an add with an unknown outcome may land after the last worker exits.
   if (isQueued && type === 'ok') return `${job} is stuck: it is still in the queue, and no worker did it.`;
   const exists = isQueued || completionCount === 1;
   if (exists && type === 'fail') return `${job} exists, although adding it failed with "notApplied".`;
@@ -121,7 +122,7 @@ function checkJob(
   return wasAdded ? `${job} is lost: it was added, and is neither done nor in the queue.` : null;
 }
 
-/** Finds intervals in which something had more concurrent holders than its limit allows. */
+/** Finds intervals in which a resource had more concurrent holders than its limit allows. */
 function findOverlaps(events: readonly Event<Hold>[]): string[] {
   // A holder records the same hold repeatedly with a growing end time, so only its last record is kept.
   const holds = new Map(

@@ -76,7 +76,7 @@ test.each<[string, WorkloadEvent[]]>([
     [...jobEvents('b', 10, 10, 20, groupWithLimitTwo), ...jobEvents('a', 10, 20, 21, groupWithLimitTwo)],
   ],
   [
-    'a stall that outlasts a stall of the machine',
+    'a queue stall that outlasts a machine pause',
     [...jobEvents('a', 10, 30), ...probeEvents('w2', (second) => (second < 12 ? 3_000 : 0))],
   ],
   [

@@ -19,9 +19,11 @@ const MAX_WAIT_MS = 2_000;
 const TICK_MS = 50;
 /** Ticks are not counted while a probe is later than this. */
 const SLOW_PROBE_MS = 100;
-/** A probe delayed by more than this may indicate an election, a timeout or a lost lease, so it counts as a fault. */
+/**
+ * A probe that is later than this counts as a fault, because it may indicate an election, a timeout or a lost lease.
+ */
 const STALLED_PROBE_MS = 1_000;
-/** Time after a fault in which leases expire, and the client's longest backoff of 2 s ends. */
+/** Grace period after a fault: long enough for leases to expire and for the client's maximum backoff of 2 s to end. */
 const SETTLE_MS = TTL_MS + 3_000;
 /** A slot counts as busy claiming a job, rather than idle, for this long before the job starts. */
 const CLAIM_MS = 200;

@@ -1,5 +1,5 @@
 /// <reference lib="es2024.promise" />
-/** Measures how well the machine and the store serve one worker, so that the liveness check can discount their stalls. */
+/** Measures one worker's round-trip latency, so that the liveness check can discount stalls of the machine or store. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Store } from '@polder/client';
 import { PROBE_EVERY_MS, type Probe } from './jobs-liveness.ts';

@@ -5,7 +5,9 @@ import { ClientError } from '@polder/client';
 export const RETRY_PAUSE_MS = 500;
 const TRANSIENT_CODES = ['NoAnswer', 'NoLeader', 'Timeout', 'Unknown', 'TooManyRequests', 'NoSpace'];
 
-/** Returns the error if faults explain it. Rethrows any other, which ends the process and becomes a finding. */
+/**
+ * Returns the error if faults explain it. Any other error is rethrown, which ends the process and becomes a finding.
+ */
 export function expectTransient(error: unknown): ClientError {
   if (error instanceof ClientError && TRANSIENT_CODES.includes(error.code)) return error;
   throw error;

@@ -23,7 +23,7 @@ import type { EndedRun, Workload, WorkloadProcess } from './workload.ts';
 const QUEUE = 'chaos';
 const LOCK = 'chaos/lock';
 const LOCKED_KEY = 'chaos/locked';
-/** The following times are maximums. Each use picks a random time below them. */
+/** The following durations are upper bounds. The actual durations are random. */
 const BETWEEN_ADDS_MS = 1_400;
 const DELAY_MS = 5_000;
 const JOB_MS = 1_200;
@@ -138,7 +138,7 @@ class Service {
     });
   }
 
-  /** Replaces the worker repeatedly. Its successor starts either while it drains its jobs, or after it has ended. */
+  /** Replaces the worker repeatedly. The new worker starts either while the old one drains, or after it has exited. */
   async #redeployRepeatedly(end: AbortSignal): Promise<void> {
     const workers: Promise<void>[] = [];
     for (let count = 1; !end.aborted; count++) {
@@ -242,11 +242,11 @@ class Service {
   }
 
   /**
-   * Waits until the queue is empty. The process that adds the last job waits for it here, so one worker stays until all
-   * jobs are done.
+   * Waits until the queue is empty. Every process does this after its last add, so at least one worker keeps running
+   * until all jobs are done.
    */
   async #waitUntilEmpty(): Promise<void> {
-    // A job that moves between the reads of `status` can be missed by one call.
+    // Require three empty results in a row: `status` is not atomic, and can miss a job that changes state.
     for (let empty = 0; empty < 3; ) {
       const { waiting, running } = await retryUntilAnswered(() => this.#queue.status());
       empty = waiting + running === 0 ? empty + 1 : 0;

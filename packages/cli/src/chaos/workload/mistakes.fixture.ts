@@ -1,7 +1,7 @@
 /**
- * The workload `jobs`, in which process 1 stands still in its first job and process 2 while it first has the lock, both for
- * longer than their leases last. With `MISTAKES=yes`, the processes also make the mistakes that the check must find. With
- * `MISTAKES=stall`, nothing stands still, but the queue holds each process's first job back.
+ * A variant of the `jobs` workload. Process 1 stalls in its first job, and process 2 stalls when it first holds the
+ * lock, both for longer than their leases. `MISTAKES=yes` also injects the bugs that the check must find. With
+ * `MISTAKES=stall`, no process stalls, but the queue delays each process's first job.
  */
 import { type Held, key, type Queue, type Store } from '@polder/client';
 import { jobsWorkload } from './jobs.ts';
@@ -12,7 +12,7 @@ const hasMistakes = process.env['MISTAKES'] === 'yes';
 const HELD_BACK_MS = 30_000;
 const ALWAYS = key('never written').isAbsent();
 
-let stallsIn: 'job' | 'lock' | 'next look at the time' | null = null;
+let stallsIn: 'job' | 'lock' | 'next clock read' | null = null;
 let losesJob = hasMistakes;
 let holdsJobBack = process.env['MISTAKES'] === 'stall';
 
@@ -47,7 +47,7 @@ function changedStore(store: Store): Store {
     queue: (name) => changedQueue(store.queue(name)),
     lock: async (name, options) => {
       const lock = await store.lock(name, options);
-      if (stallsIn === 'lock') stallsIn = 'next look at the time';
+      if (stallsIn === 'lock') stallsIn = 'next clock read';
       return hasMistakes ? changed<Held>(lock, { signal: new AbortController().signal, held: ALWAYS }) : lock;
     },
   });
@@ -72,7 +72,7 @@ export default {
     if (given.name === 'p2.1') stallsIn = 'lock';
     const nowMs = (): number => {
       const beforeMs = given.nowMs();
-      if (stallsIn === 'next look at the time') stall();
+      if (stallsIn === 'next clock read') stall();
       return beforeMs;
     };
     return jobs.run({ ...given, nowMs });

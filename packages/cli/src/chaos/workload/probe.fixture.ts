@@ -1,4 +1,4 @@
-/** A workload that records what its only process notices of each fault. */
+/** A single-process workload that records the observable effects of each fault. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Workload } from './workload.ts';
 

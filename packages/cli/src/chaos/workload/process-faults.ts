@@ -47,7 +47,7 @@ export const PROCESS_FAULTS: {
   killProcess: { fields: { process }, describe: () => 'is killed' },
   startProcess: { fields: { process }, isRepair: () => true, describe: () => 'starts again' },
   pauseProcess: { fields: { process }, describe: () => 'is paused' },
-  resumeProcess: { fields: { process }, isRepair: () => true, describe: () => 'goes on' },
+  resumeProcess: { fields: { process }, isRepair: () => true, describe: () => 'is resumed' },
   cutOff: {
     fields: { process, how, members },
     describe: (fault) =>

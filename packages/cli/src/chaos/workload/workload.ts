@@ -67,7 +67,7 @@ export interface WorkloadVerdict {
   readonly findings: readonly string[];
   /** Lines for the report that say what was checked. */
   readonly summary?: readonly string[];
-  /** Whether the processes did enough for the run to be conclusive. Default: whether they recorded an `ok`. */
+  /** Whether the processes did enough work for a conclusive run. Default: true if they recorded an `ok`. */
   readonly isEnough?: boolean;
 }
 
@@ -100,7 +100,7 @@ export async function loadWorkload(name: string): Promise<LoadedWorkload> {
   }
   const { processes = DEFAULT_PROCESS_COUNT } = workload;
   if (!Number.isInteger(processes) || processes < 1 || processes > MAX_PROCESSES) {
-    throw loadError(`"processes" is ${String(processes)}, and must be an integer from 1 to ${MAX_PROCESSES}.`);
+    throw loadError(`"processes" is ${String(processes)}, but must be an integer from 1 to ${MAX_PROCESSES}.`);
   }
   return { name, path, processes, check: (run) => workload.check(run) };
 }

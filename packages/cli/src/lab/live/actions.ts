@@ -15,13 +15,13 @@ export async function performAction(located: LocatedCluster, visitor: Visitor, a
   const { local, members } = located;
   if (local === null) throw new LiveError(409, 'Only "polder up" can stop and start its members.');
   if (!members.some(({ name }) => name === action.member)) throw new LiveError(404, 'There is no such member.');
-  // The supervisor has no notion of users, so a member authorizes the visitor by accepting an empty list of faults.
+  // The supervisor has no notion of users. To check the visitor's permissions, send an empty fault list to a member.
   const reachableIndex = names.findIndex((name) => name !== null);
   if (reachableIndex >= 0) await sendFaults(visitor, members[reachableIndex]?.url ?? '', []);
   await sendControlRequest(local, action.type === 'stop' ? 'fail' : 'recover', action.member);
 }
 
-/** Blocks each link at both ends, so that it stays cut when one of them restarts. */
+/** Blocks each link at both ends, so that it stays cut when either member restarts. */
 async function cutLinks(
   { members }: LocatedCluster,
   names: readonly (string | null)[],

@@ -33,7 +33,7 @@ test('extends a leader’s period across a gap in observations only if the term 
   ]);
 });
 
-test('a leader that is too busy to respond still counts if it and its followers are a majority', () => {
+test('an unresponsive leader is still reported if it and its followers form a majority', () => {
   const member = (name: string, leader: number, role: LiveMember['role'] = 'follower') =>
     ({ name, leader, role, term: role === null ? 1 : 2, isVoter: true }) as LiveMember;
   const members = [member('m1', 0, null), member('m2', 1), member('m3', 1), member('m4', 0), member('m5', 0)];
@@ -65,7 +65,7 @@ test('polls the members only while a page is watching', async () => {
   expect(rounds).toBe(2);
 });
 
-/** Builds metrics with this many requests that took up to 1 ms, up to 256 ms, and longer. */
+/** Builds metrics from request counts: `quick` took up to 1 ms, `slow` up to 256 ms, and `slowest` took longer. */
 const metrics = (id: string, quick: number, slow: number, slowest: number): string =>
   [
     `etcd_server_id{server_id="${id}"} 1`,
