@@ -86,7 +86,7 @@ const runMemberCommand = (...args: string[]): Promise<string> => polder('member'
 
 function readCluster(): ClusterFile {
   const clusterFile = readClusterFile(data);
-  if (clusterFile === null) throw new Error('the cluster has a file');
+  if (clusterFile === null) throw new Error('the cluster file is missing');
   return clusterFile;
 }
 
@@ -98,7 +98,7 @@ const endpoints = (): string =>
 
 function findPid(name: string): number {
   const pid = readCluster().members.find((each) => each.name === name)?.pid;
-  if (typeof pid !== 'number') throw new Error(`${name} runs`);
+  if (typeof pid !== 'number') throw new Error(`${name} is not running`);
   return pid;
 }
 
@@ -112,13 +112,13 @@ async function listMembers(): Promise<{ name: string; id: string; isLearner: boo
 
 async function nextMemberId(): Promise<number> {
   const [first] = readCluster().members;
-  if (first === undefined) throw new Error('the cluster has members');
+  if (first === undefined) throw new Error('expected the cluster to have members');
   let status = await fetchStatus(clientUrl(readCluster(), first));
   while (status === null) status = await fetchStatus(clientUrl(readCluster(), first));
   return status.configuration.nextMember;
 }
 
-/** Starts a process that waits to be added. `reserved` is its ID and port if it was added before. */
+/** Starts a process that waits to be added. Pass `reserved` if the member was already added with that ID and port. */
 async function startJoiner(
   name: string,
   reserved?: { readonly id: number; readonly peerPort: number },

@@ -9,8 +9,8 @@ export function runProgram(args: readonly string[], terminal: Terminal): Promise
 }
 
 /**
- * Builds the program with only the group of `command`. If there is no such command, adds all groups, for help and
- * suggestions.
+ * Builds the program, loading only the command group that contains `command`. For an unknown command it loads all
+ * groups, so that help and suggestions are complete.
  */
 export function buildProgram(
   command: string | undefined,

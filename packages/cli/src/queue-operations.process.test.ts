@@ -1,4 +1,7 @@
-/** Follows the steps of docs/QUEUE-OPERATIONS.md for a full store, with real members and a quota that is 1,024 times smaller. */
+/**
+ * Follows the "When the store is full" runbook in docs/QUEUE-OPERATIONS.md, with real members and the quota scaled down
+ * by a factor of 1,024.
+ */
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { ClientError, connect, type Queue } from '@polder/client';
@@ -91,7 +94,7 @@ class Deployment {
     await promisify(execFile)('sh', ['-c', `polder() { "$NODE" "$POLDER" "$@"; }; ${command}`], { env });
   }
 
-  /** Restarts the members one at a time, with the flags of the page's command. */
+  /** Restarts the members one at a time, with the flags of `command`, which comes from the runbook. */
   async restartWith(command: string): Promise<void> {
     const words = command.match(/--\S+ \S+/g)?.flatMap((flag) => flag.split(' ')) ?? [];
     this.#flags = words.map((word) => (/^\d+$/.test(word) ? String(Number(word) / SCALE) : word));
@@ -129,7 +132,7 @@ test('a worker started on a full store drains the backlog after compaction and a
   expect(deployment.completedJobs.size).toBeGreaterThan(1_000);
 });
 
-test.skipIf(!(await hasEtcd()))('a backlog that has filled etcd drains after the steps for etcd', async () => {
+test.skipIf(!(await hasEtcd()))('a backlog that has filled etcd drains after following the etcd runbook', async () => {
   const deployment = await Deployment.start(etcdProgram(), '--quota-backend-bytes', 1);
   // etcd checks its file size only at the next commit, so some batches exceed the quota.
   while (await deployment.addJobs()) expect(deployment.addedJobs.size).toBeLessThan(20_000);

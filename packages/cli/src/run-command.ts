@@ -15,9 +15,9 @@ export async function runCommand(
   const terminal = visibleTerminal(output);
   let exitCode: number = ExitCode.ok;
   try {
-    // Node replaces bytes that are not UTF-8 with this character, so that different keys would look the same.
+    // Node replaces invalid UTF-8 with U+FFFD, which would make different keys look the same.
     if (args.some((arg) => arg.includes('\uFFFD'))) {
-      throw new CommandError(ExitCode.unknown, 'An argument is not valid UTF-8. Use a terminal or a script in UTF-8.');
+      throw new CommandError(ExitCode.unknown, 'An argument is not valid UTF-8. Set your terminal or script to UTF-8.');
     }
     const program = await newProgram(groups, args[0], terminal, (code) => {
       exitCode = code;
@@ -56,8 +56,8 @@ function readVersion(): string {
 }
 
 /**
- * Builds the program with only the group of `command`. If there is no such command, adds all groups, for help and
- * suggestions.
+ * Builds the program, loading only the command group that contains `command`. For an unknown command it loads all
+ * groups, so that help and suggestions are complete.
  */
 export async function newProgram(
   groups: readonly CommandGroup[],

@@ -8,7 +8,7 @@ export async function runProcess(groups: readonly CommandGroup[]): Promise<void>
   process.stdout.on('error', () => {
     if (process.stdout.listenerCount('error') === 1) process.exit(0);
   });
-  // A lost diagnostic must not end a command or change its exit code.
+  // A failed write to stderr must not end a command or change its exit code.
   process.stderr.on('error', () => {});
 
   const exitCode = await runCommand(groups, process.argv.slice(2), createProcessTerminal());

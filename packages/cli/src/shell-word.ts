@@ -1,4 +1,4 @@
-/** Returns the command that users type to run this program. After a local npm install, that needs npx. */
+/** Returns the command that users type to run this program: `npx polder` after a local npm install. */
 export function polderCommand(): string {
   return (process.env['npm_command'] ?? '') === '' ? 'polder' : 'npx polder';
 }

@@ -1,9 +1,9 @@
 /**
  * The entry point of the command. The build bundles this module with all its imports, because a process loads a few
- * large files much faster than hundreds of small ones. Commands that may import a user's scenario are not bundled: they
- * must share the modules of `@polder/core` with it.
+ * large files much faster than hundreds of small ones. Commands that may import a user's scenario are not bundled,
+ * because they must share the `@polder/core` modules with the scenario.
  *
- * These did not speed up the start: other V8 heap sizes, fewer threads, disabling the optimizing compiler.
+ * Other V8 heap sizes, fewer threads and disabling the optimizing compiler were tried, and did not speed up startup.
  */
 import { CLUSTER_GROUPS } from './cluster-groups.ts';
 import { runProcess } from './run-process.ts';

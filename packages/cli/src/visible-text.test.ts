@@ -38,7 +38,7 @@ test('an error escapes what it quotes from a file', async () => {
   expect(await runForOutput('replay', writeTrace({ scenario: CONTROLS }))).toContain(`scenario "${ESCAPED}"`);
 });
 
-test('trace escapes the text of an event, also in JSON', async () => {
+test('trace escapes the text of an event, even in JSON', async () => {
   const log = writeInput(`a {"a":1} ${CONTROLS}\na {"a":2} last\n`);
   const parser = '(?<host>\\S+) (?<clock>{.*}) (?<event>.*)';
   expect(await runForOutput('trace', 'past', log, 'a:2', '--parser', parser, '--json')).toContain(ESCAPED);

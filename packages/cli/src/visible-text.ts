@@ -8,7 +8,7 @@ export function visibleText(text: string): string {
   return text.replace(CONTROLS, escapeCharacter);
 }
 
-/** Also escapes line breaks and tabs, so that a name cannot add a row or a column. */
+/** Like `escapeControls`, but also escapes line breaks and tabs, so that a name cannot add a row or a column. */
 export function visibleLine(text: string): string {
   return visibleText(text).replace(/[\n\t]/g, escapeCharacter);
 }
@@ -17,7 +17,10 @@ function escapeCharacter(character: string): string {
   return `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`;
 }
 
-/** Escapes all text, except the colours of `style` in the next message. Keys and values for pipes go through `bytes`. */
+/**
+ * Wraps a terminal so that all text is escaped, except for the colour codes that `style` has produced for the next
+ * progress message. `bytes`, which carries raw keys and values, is not escaped.
+ */
 export function visibleTerminal(terminal: Terminal): Terminal {
   const styled: string[] = [];
   const escapeAround = (text: string, [first, ...others]: readonly string[]): string => {

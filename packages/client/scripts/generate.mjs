@@ -33,7 +33,10 @@ const template = {
   plugins: [{ local: [process.execPath, plugin], out, opt: options }],
 };
 
-/** Allocating an empty array as the default of each bytes field took a third of the time to decode a large range. */
+/**
+ * Makes all bytes fields share one empty default. Allocating one per field took a third of the time to decode a large
+ * range.
+ */
 function shareEmptyBytes(path) {
   const text = readFileSync(path, 'utf8');
   const shared = text.replaceAll('new Uint8Array(0)', 'NO_BYTES');

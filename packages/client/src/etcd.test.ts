@@ -25,7 +25,7 @@ it('serves stale reads from a member without a leader', async () => {
   const members = await loopbackMembers(3);
   const start = ({ name }: { name: string }) => startMember({ name, members, logLevel: 'silent' });
   const [member, ...others] = await Promise.all(members.map(start));
-  if (member === undefined) throw new Error('three members were started');
+  if (member === undefined) throw new Error('expected three members to start');
   await member.put('a', '');
   await Promise.all(others.map((other) => other.close({ handOver: false })));
   const address = member.clientUrl ?? '';

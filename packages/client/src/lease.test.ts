@@ -12,6 +12,7 @@ afterEach(() => clock.stop());
 /** Keeps a lease alive in virtual time. `respond` simulates the server's response to each keep-alive. */
 function startLease(respond: (signal: AbortSignal) => Promise<number>, extraOptions: Partial<KeepLeaseOptions> = {}) {
   clock = new VirtualClock();
+  // The times at which keep-alives were sent.
   const sent: number[] = [];
   let revoked = 0;
   const lease = keepLease({
@@ -106,7 +107,7 @@ test.each([
     clock[pause](7_700);
     expect(isLost(lease)).toBe(true);
     await clock.sleep(20_000);
-    expect(sent, 'a lost lease is not renewed, which would delay the next holder').toEqual([3_000]);
+    expect(sent, 'renewing a lost lease would delay the next holder').toEqual([3_000]);
   }
 });
 

@@ -26,9 +26,9 @@ export interface KeepLeaseOptions {
   /** When the grant was requested. Default: now. */
   readonly asked?: Moment | undefined;
   /**
-   * Sends one keep-alive. Resolves with the granted TTL in milliseconds, or 0 if the server has no such lease. While
-   * there is no response it is called again, and should then use another member. A late response to an earlier call
-   * still counts. `signal` is aborted when no response is needed any more.
+   * Sends one keep-alive. Resolves with the granted TTL in milliseconds, or 0 if the server has no such lease. If no
+   * response arrives, `renew` is called again and should then use another member. A late response to an earlier call
+   * still counts. `signal` is aborted when a response is no longer needed.
    */
   readonly renew: (signal: AbortSignal) => Promise<number>;
   /** Revokes the lease. It also resolves if the server has no such lease. */
@@ -42,8 +42,8 @@ export interface KeepLeaseOptions {
   /** Creates the abort reason of `lost`. Default: a `ClientError`. */
   readonly lossError?: LossError | undefined;
   /**
-   * Aborted when the store is closed. The lease is then lost with the signal's reason. It is not revoked, because the work
-   * that it protects may still run.
+   * Aborted when the store is closed. The lease is then lost with the signal's reason, but not revoked, because the
+   * work that it protects may still be running.
    */
   readonly signal?: AbortSignal | undefined;
 }
@@ -76,8 +76,8 @@ class ManagedLease implements Lease {
   readonly #ended = new AbortController();
   #ttlMs: number;
   /**
-   * When the last acknowledged keep-alive was sent. The TTL counts from the request, because the response may have been
-   * delayed for any time.
+   * When the last acknowledged keep-alive was sent. The TTL is measured from the request, because the response may have
+   * been delayed arbitrarily.
    */
   #confirmedAt: Moment;
   #closing: Promise<void> | null = null;

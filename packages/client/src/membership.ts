@@ -7,12 +7,15 @@ export type NumberedChange = {
 };
 
 export type MembershipRequest =
-  /** Adds the process that listens for peers at this address as a learner. An existing member stays as it is. */
+  /** Adds a learner: the process that listens for peers at this address. An existing member is left unchanged. */
   | {
       readonly type: 'add';
       readonly host: string;
       readonly port: number;
-      /** If no process responds, reserves this role for one that starts later. By default the request fails. */
+      /**
+       * If no process responds at the address, adds the member anyway, and gives it this role once it starts. By
+       * default the request fails.
+       */
       readonly keepsPlaceFor?: 'voter' | 'learner';
     }
   /** Applies all changes atomically. With `waits`, it first waits for the learners to catch up. */
@@ -24,8 +27,8 @@ export type MembershipRequest =
       readonly host: string;
       readonly port: number;
       /**
-       * The member's client address. It defaults to what the process at the new address reports, or else stays
-       * unchanged.
+       * The member's client address. Defaults to the address that the process reports; if it reports none, the address
+       * is unchanged.
        */
       readonly client?: { readonly host: string; readonly port: number };
     }

@@ -42,7 +42,7 @@ test('reuses its address after a restart, and picks another while a lab is runni
   first.close();
   second.close();
   expect(second.url).not.toBe(first.url);
-  // Labs of other tests may come and go in between.
+  // Retry, because other tests may start and stop their own labs in between.
   const isAddressReused = async (): Promise<boolean> => {
     const before = await servePage();
     before.close();
@@ -89,7 +89,7 @@ test('serves a file only at its unguessable URL', async () => {
   try {
     const [path = '', name] = (new URLSearchParams(fragment.split('?')[1]).get('view') ?? '').split('/');
     expect(name).toBe('page-server.test.ts');
-    expect(await (await fetch(server.url + path)).text()).toContain('serves a file only to those');
+    expect(await (await fetch(server.url + path)).text()).toContain('serves a file only at its unguessable URL');
     expect((await fetch(`${server.url}${path.slice(0, -1)}`)).status).toBe(404);
   } finally {
     server.close();

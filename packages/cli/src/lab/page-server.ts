@@ -16,7 +16,7 @@ const CONTENT_TYPES: Readonly<Record<string, string>> = {
   '.svg': 'image/svg+xml',
 };
 
-/** The page may load only its own files. Its `index.html` has the same policy, for other servers. */
+/** The page may load only its own files. `index.html` repeats the policy, in case another server hosts the page. */
 const CONTENT_SECURITY_POLICY = [
   "default-src 'none'",
   "script-src 'self'",
@@ -52,7 +52,7 @@ export interface PageServer {
 /** Loopback host names, which DNS rebinding cannot produce. */
 const LOOPBACK_HOST = /^(127\.0\.0\.1|localhost|\[::1\])(:\d+)?$/;
 const MAX_CONNECTIONS = 256;
-/** The server uses the first free port of these, so that links and bookmarks still work after a restart. */
+/** The server uses the first of these ports that is free, so that links and bookmarks still work after a restart. */
 const DEFAULT_PORTS = Array.from({ length: 10 }, (_, i) => 7653 + i);
 
 /** Whether the request is cross-origin, or uses a foreign host name that resolves to this machine (DNS rebinding). */
@@ -76,8 +76,8 @@ export interface ServeOptions {
 }
 
 /**
- * Starts the server. Port 0 means any free port; no port means the default ones. Throws a `CommandError` if the page is
- * not built or the given port is taken.
+ * Starts the server. Port 0 selects any free port. If `port` is omitted, `DEFAULT_PORTS` are tried. Throws a
+ * `CommandError` if the page is not built or the given port is in use.
  */
 export async function servePage(
   port?: number,
@@ -90,7 +90,7 @@ export async function servePage(
   const server = createServer((request, response) => {
     toOriginForm(request);
     if (isForeign(request)) {
-      response.writeHead(403, HEADERS).end('Open this page by the address that the command printed.\n');
+      response.writeHead(403, HEADERS).end('Open this page at the address that the command printed.\n');
       return;
     }
     const [path = '/'] = (request.url ?? '/').split(/[?#]/);
@@ -172,7 +172,7 @@ function readPageFiles(): ReadonlyMap<string, PageFile> {
       files.set(`/${name.replaceAll(sep, '/')}`, { type, content: readFileSync(join(folder, name)) });
   }
   if (files.has('/index.html')) return files;
-  throw new CommandError(ExitCode.failure, 'The page of the lab is not built. Run "npm run build" in the repository.');
+  throw new CommandError(ExitCode.failure, 'The lab page has not been built. Run "npm run build" in the repository.');
 }
 
 function listFiles(folder: string): string[] {

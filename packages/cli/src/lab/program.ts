@@ -12,7 +12,7 @@ import { servePage } from './page-server.ts';
 import type { ServedScenario } from './scenario-code.ts';
 import { prepareFiles } from './served-files.ts';
 
-/** There are no user flags, because the page asks for the login. */
+/** There is no --user or --password-file, because the page prompts for credentials. */
 type LabFlags = Omit<ClusterFlags, 'user' | 'passwordFile'> &
   Pick<ScenarioFlags, 'scenario' | 'export'> & { readonly port?: number; readonly open: boolean };
 
@@ -71,8 +71,8 @@ async function loadUserScenario(flags: ScenarioFlags): Promise<ServedScenario | 
 }
 
 /**
- * Returns a function that finds the cluster's current members, or null if no cluster was named and the last one started
- * is not running. Only the Live view needs a cluster.
+ * Returns a function that finds the cluster's current members. Returns null if the flags name no cluster and the most
+ * recently started cluster is not running. Only the Live view needs a cluster.
  */
 async function findCluster(flags: ClusterFlags, terminal: Terminal): Promise<(() => LocatedCluster) | null> {
   const isNamed = flags.endpoints !== undefined || flags.data !== undefined;
@@ -81,7 +81,7 @@ async function findCluster(flags: ClusterFlags, terminal: Terminal): Promise<(()
     const isRemembered = !isNamed && (process.env['POLDER_DATA'] ?? '') === '';
     if (isRemembered && located.local !== null && !(await isControlled(located.local.file))) return null;
     const data = located.local?.directory;
-    // Another cluster may be started meanwhile. The page stays with this one.
+    // Pin the data directory, so that the page keeps showing this cluster if another is started later.
     return data === undefined ? () => located : () => locate({ ...flags, data });
   } catch (error) {
     if (isNamed || !(error instanceof CommandError)) throw error;

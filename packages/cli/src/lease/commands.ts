@@ -11,7 +11,7 @@ export interface LeaseOptions {
 }
 
 const decoder = new TextDecoder();
-/** How many times a lease is renewed during its lifetime. */
+/** The number of renewals per TTL period. */
 const RENEWALS_PER_TTL = 3;
 const MAX_SLEEP_MS = 2 ** 31 - 1;
 const RETRY_DELAY_MS = 500;
@@ -31,7 +31,10 @@ export async function revoke(located: LocatedCluster, id: bigint, options: Lease
   terminal.data(options.json ? JSON.stringify({ id: formatLeaseId(id) }) : 'OK');
 }
 
-/** Renews the lease until the cluster reports its end. Retries while no leader answers, as leases do not expire then. */
+/**
+ * Renews the lease until the cluster reports that it is gone. Keeps retrying while there is no leader, because leases
+ * do not expire without a leader.
+ */
 export async function keepAlive(
   located: LocatedCluster,
   id: bigint,

@@ -1,6 +1,6 @@
 /**
- * `polder lock` and `polder elect`. They use the same keys as the client's recipes and etcdctl, so all three exclude
- * each other.
+ * `polder lock` and `polder elect`. They use the same keys as the client's recipes and etcdctl, so mutual exclusion
+ * holds across the CLI, the client and etcdctl.
  */
 import { once } from 'node:events';
 import { ClientError, type Entry, type Held, type Store } from '@polder/client';
@@ -31,13 +31,13 @@ export interface LockOptions extends HoldOptions {
   readonly graceMs: number;
 }
 
-/** The key of a holder, and a revision of the store at which it existed. */
+/** A holder's key, and a store revision at which the key existed. */
 interface Holder {
   readonly entry: Entry;
   readonly revision: number;
 }
 
-/** Holds the lock while the command in `words` runs, or without one until a signal. Returns the exit code. */
+/** Holds the lock while `commandLine` runs or, if that is empty, until a signal arrives. Returns the exit code. */
 export function lock(
   located: LocatedCluster,
   name: string,
@@ -58,8 +58,8 @@ export function lock(
     const [file, ...args] = words;
     return hold(session, held, { name, subject, terminal }, async (holder) => {
       if (file === undefined) return printAndWait(holder, held, session.stop, options, terminal);
-      // As in etcdctl, the revision is one at which this process held the lock. `held.token` is older, and may be lower
-      // than the ETCD_LOCK_REV of an etcdctl that held the lock before.
+      // As in etcdctl, the revision is one at which this process held the lock. `handle.token` is older, and may be
+      // lower than the ETCD_LOCK_REV of an etcdctl process that held the lock earlier.
       const env = { ...process.env, ETCD_LOCK_KEY: holder.entry.key, ETCD_LOCK_REV: String(holder.revision) };
       const { graceMs } = options;
       const lossGraceMs = Math.min(graceMs, ttlMs * LOSS_GRACE_FRACTION);
@@ -68,7 +68,7 @@ export function lock(
   });
 }
 
-/** Waits to be elected, and leads until a signal. */
+/** Waits to be elected, then leads until a signal arrives. */
 export function campaign(
   located: LocatedCluster,
   name: string,
@@ -79,7 +79,8 @@ export function campaign(
   const subject = `the leadership of "${name}"`;
   return withSession(located, { awaited: subject, timeoutMs: options.timeoutMs, terminal }, async (session) => {
     const { store, stop, wait } = session;
-    // `lead` ends a term when its signal aborts, so `wait` may abort that signal only until this process is elected.
+    // `lead` ends a term when its signal aborts, so `waitSignal` may abort that signal only until this process is
+    // elected.
     const candidacy = new AbortController();
     const withdraw = (): void => candidacy.abort();
     wait.addEventListener('abort', withdraw);
@@ -100,7 +101,7 @@ export function campaign(
   });
 }
 
-/** Prints each leader and each new proposal of a leader, until a signal. */
+/** Prints each new leader and each change of its proposal, until a signal arrives. */
 export async function observe(
   located: LocatedCluster,
   name: string,
@@ -122,7 +123,7 @@ export async function observe(
   }
 }
 
-/** Runs `work` and then releases `held`. Throws if it was lost in between. */
+/** Runs `work` and then releases `handle`. Throws if the lock or leadership was lost in the meantime. */
 async function hold(
   { store, stop }: Session,
   held: Held,

@@ -17,7 +17,9 @@ const SIGNAL_BASE = 128;
 const POLL_MS = 20;
 const HAS_GROUPS = process.platform !== 'win32';
 
-/** Kills the process group when its stdin closes, which happens even if the parent dies of SIGKILL. */
+/**
+ * A script that kills the process group when the script's stdin closes, which happens even if the parent gets SIGKILL.
+ */
 const WATCHDOG = "process.stdin.resume().on('close', () => process.kill(-process.argv[1], 'SIGKILL'))";
 
 export interface GuardOptions {
@@ -31,7 +33,10 @@ export interface GuardOptions {
   readonly terminal: Terminal;
 }
 
-/** Returns the command's exit code, as a shell reports it. After `stop` or `lost`, also waits for the rest of its group. */
+/**
+ * Returns the command's exit code, as a shell reports it. If `stop` or `lost` has aborted, also waits for the rest of
+ * the process group.
+ */
 export async function runGuarded(file: string, args: readonly string[], options: GuardOptions): Promise<number> {
   // The command starts before `supervise` handles Ctrl-Z. This listener makes Node defer the signal, instead of
   // suspending only itself.
@@ -92,7 +97,7 @@ async function supervise(child: ChildProcess, options: GuardOptions): Promise<nu
     terminate('SIGTERM', options.lossGraceMs);
     terminal.progress('The lock is lost. Stopping the command.');
   };
-  // Ctrl-Z suspends the renewals of the lease, and does not reach the command's group by itself.
+  // Ctrl-Z suspends lease renewal but does not reach the command's process group, so suspend that group explicitly.
   const onSuspend = (): void => {
     signalGroup(child, 'SIGSTOP');
     process.kill(process.pid, 'SIGSTOP');

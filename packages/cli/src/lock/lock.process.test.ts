@@ -98,7 +98,7 @@ describe('lock with a command', () => {
     expect(await countKeys('signal')).toBe(0);
   });
 
-  test('holds the lock until the command has cleaned up, also after a second signal', async () => {
+  test('holds the lock until the command has cleaned up, even after a second signal', async () => {
     const script = 'trap "echo cleaning; read line; exit 7" TERM; echo started; while :; do sleep 0.05; done';
     const run = polder('lock', 'clean', '--grace-ms', '600000', '--', 'sh', '-c', script);
     await run.waitForOutput('started');
@@ -113,7 +113,8 @@ describe('lock with a command', () => {
   test('the command does not survive SIGKILL of polder', async () => {
     const run = polder('lock', 'killed', ...IGNORES_SIGNALS);
     await run.waitForOutput('started');
-    // The command may print before polder has started its watchdog. polder reads its signals only after that.
+    // The command may print before polder has started its watchdog. polder handles signals only after starting it, so a
+    // successful suspend proves that the watchdog exists.
     run.child.kill('SIGTSTP');
     await expect.poll(() => readProcessState(run.child.pid)).toBe('T');
     expect(await run.stop('SIGKILL')).toBeNull();

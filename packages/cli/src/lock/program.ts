@@ -82,7 +82,8 @@ function checkName(name: string): void {
 }
 
 /**
- * As in etcdctl, flags may appear anywhere before `--`. This rejects those that probably belong to the wrapped command.
+ * Rejects flags that probably belong to the wrapped command. As in etcdctl, polder's own flags may appear anywhere
+ * before `--`.
  */
 function rejectAmbiguousFlags(command: Command): void {
   const parseOptions = command.parseOptions.bind(command);

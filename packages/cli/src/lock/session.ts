@@ -14,14 +14,14 @@ export interface Session {
   readonly store: Store;
   /** Aborted when the process is asked to stop. The reason is the name of the signal: SIGPIPE for a closed stdout. */
   readonly stop: AbortSignal;
-  /** Aborted with `stop`, and when the time limit for waiting has passed. */
+  /** Aborted when `stopSignal` is aborted or `timeoutMs` has elapsed. */
   readonly wait: AbortSignal;
 }
 
 export interface SessionOptions {
   /** What the command waits for, such as `the lock "deploy"`. */
   readonly awaited: string;
-  /** Time limit of `wait`, which includes connecting. Default: none. */
+  /** The timeout of `waitSignal`, including the time to connect. Default: none. */
   readonly timeoutMs?: number | undefined;
   readonly terminal: Terminal;
 }

@@ -82,7 +82,7 @@ const BEHAVIOURS: Readonly<Record<string, Behaviour>> = {
 };
 
 const behaviour = BEHAVIOURS[process.argv[2] ?? ''];
-if (behaviour === undefined) throw new Error(`one of ${Object.keys(BEHAVIOURS).join(', ')}`);
+if (behaviour === undefined) throw new Error(`The argument must be one of ${Object.keys(BEHAVIOURS).join(', ')}`);
 if (process.argv[2] === 'tells-pid') process.stderr.write(`pid ${process.pid}\n`);
 
 createInterface({ input: process.stdin }).on('line', (line) => {

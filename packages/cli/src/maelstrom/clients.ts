@@ -32,7 +32,7 @@ interface Worker {
   session: Session;
 }
 
-/** The clients that run the workload's operations. Each runs one at a time, and they are distributed over the nodes. */
+/** The clients that run the workload. Each runs one operation at a time, and they are spread across the nodes. */
 export class Workers {
   readonly #options: WorkersOptions;
   readonly #workers: readonly Worker[];
@@ -62,7 +62,6 @@ export class Workers {
     return true;
   }
 
-  /** Waits for a free worker. */
   async waitForFreeWorker(): Promise<void> {
     while (this.#free.length === 0) {
       await new Promise<void>((wake) => {

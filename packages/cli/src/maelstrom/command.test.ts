@@ -51,7 +51,7 @@ test('wrong usage exits with 2, explains the problem and prints no data', async 
   }
 });
 
-test('runs JavaScript and TypeScript with this Node, and other files directly', () => {
+test('runs JavaScript and TypeScript with the current Node binary, and other files directly', () => {
   const [script, typed, binary] = [createFile('a.mjs', 0o644), createFile('a.ts', 0o644), createFile('a', 0o755)];
   expect(resolveProgram(script, ['x'])).toEqual({ command: process.execPath, args: [script, 'x'] });
   const { command, args } = resolveProgram(typed, ['x']);

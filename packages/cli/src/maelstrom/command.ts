@@ -197,7 +197,7 @@ function parseConcurrency(text: string): Concurrency {
   const [, digits, perNode] = /^(\d{1,4})(n?)$/.exec(text) ?? [];
   const count = Number(digits);
   if (digits === undefined || count < 1)
-    throw new InvalidArgumentError('It must be a number such as 10, or 2n for two for each node.');
+    throw new InvalidArgumentError('It must be a number such as 10, or 2n for two per node.');
   return { count, perNode: perNode === 'n' };
 }
 

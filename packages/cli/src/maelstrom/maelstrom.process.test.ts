@@ -141,7 +141,7 @@ describe.concurrent('detects the bugs of broken nodes', () => {
     expectCaught('echo', 'changes-echo', '--node-count 1 --time-limit 0.5 --rate 100', 'and echoed'));
 
   test('duplicate IDs from two nodes are detected', () =>
-    expectCaught('unique-ids', 'repeats-ids', '--node-count 2 --time-limit 0.3 --rate 200', 'was given 2 times, by n'));
+    expectCaught('unique-ids', 'repeats-ids', '--node-count 2 --time-limit 0.3 --rate 200', 'was generated 2 times, by n'));
 
   test('a broadcast without retransmission loses messages in a partition', async () => {
     const flags = `--node-count 5 --time-limit 1 --rate 200 --recovery 0.3 ${PARTITIONS.join(' ')}`;
@@ -158,7 +158,7 @@ describe.concurrent('detects the bugs of broken nodes', () => {
 
   test('counters that never merge are detected', () => {
     const flags = '--node-count 2 --time-limit 0.3 --rate 100 --recovery 0.1';
-    return expectCaught('g-counter', 'counts-alone', flags, 'in the end; expected');
+    return expectCaught('g-counter', 'counts-alone', flags, 'as the final value; expected');
   });
 
   test('log offsets that each node assigns independently are detected', () => {

@@ -30,7 +30,7 @@ function createNetwork(latencyMs: number): {
   };
 }
 
-test('messages between servers have latency, messages of clients have none', () => {
+test('messages between servers have latency, but client messages have none', () => {
   const { network: net, arrived, deliverDelayed } = createNetwork(100);
   net.send(message('n1', 'n2'));
   net.send(message('n1', 'lin-kv'));
@@ -41,7 +41,7 @@ test('messages between servers have latency, messages of clients have none', () 
   expect(arrived.slice(2)).toEqual(['n1 to n2', 'n1 to lin-kv']);
 });
 
-test('a partition drops messages between nodes that would arrive during it, and the journal counts them', () => {
+test('messages between nodes that arrive during a partition are dropped and counted as lost', () => {
   const { network: net, journal, arrived, deliverDelayed } = createNetwork(100);
   net.send(message('n1', 'n2'));
   net.links.cut(linksBetween(['n1'], ['n2']));

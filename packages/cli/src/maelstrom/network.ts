@@ -1,4 +1,4 @@
-/** The network between nodes, clients and services: its latency, its partitions, and the count of its messages. */
+/** The network between nodes, clients and services: latency, partitions and message counts. */
 import { type LinkList, Links, linksBetween } from '../chaos/links.ts';
 import type { Step } from '../chaos/script.ts';
 import type { SeededStream } from '../chaos/seeded-stream.ts';
@@ -13,7 +13,7 @@ export interface NetworkOptions {
 }
 
 /**
- * Delivers messages between nodes, clients and services. Messages of clients have no latency, because latency would hide
+ * Delivers messages between nodes, clients and services. Client messages have no latency, because latency would hide
  * anomalies. As in Maelstrom, a partition drops messages at the time of their arrival.
  */
 export class Network {

@@ -26,7 +26,10 @@ export interface Program {
   readonly args: readonly string[];
 }
 
-/** Returns the command for a file: this Node for JavaScript and TypeScript, else the file itself. */
+/**
+ * Returns the command that runs a file: the current Node binary for JavaScript and TypeScript, otherwise the file
+ * itself.
+ */
 export function resolveProgram(file: string, args: readonly string[]): Program {
   const path = resolve(file);
   if (!existsSync(path)) throw new CommandError(ExitCode.unknown, `--bin ${file} does not exist.`);
@@ -57,7 +60,8 @@ export class NodeProcess {
   constructor(options: NodeProcessOptions) {
     this.#options = options;
     const { command, args } = options.program;
-    // In its own process group, the node does not get the Ctrl-C for the runner, and its children can be killed with it.
+    // Use a separate process group, so that the node does not receive the runner's Ctrl-C and can be killed together
+    // with its children.
     this.#child = spawn(command, args, { stdio: ['pipe', 'pipe', 'pipe'], detached: true });
     this.#ended = new Promise((end) => {
       this.#child.once('error', (error) => {
@@ -86,7 +90,7 @@ export class NodeProcess {
     const { stdin } = this.#child;
     if (this.#isStopped || stdin === null || !stdin.writable) return;
     stdin.write(`${JSON.stringify(message)}\n`);
-    if (stdin.writableLength > MAX_UNREAD_BYTES) this.#fail('does not read its standard input; 64 MiB wait there');
+    if (stdin.writableLength > MAX_UNREAD_BYTES) this.#fail('does not read its standard input; 64 MiB are unread');
   }
 
   /** Kills the node with SIGKILL, as Maelstrom does. */

@@ -49,7 +49,7 @@ export function parseLine(line: string, writer: string): ParsedLine {
   try {
     value = parseExactJson(line);
   } catch {
-    return garbage(`is not JSON; expected one message ${SHAPE} a line, and logs on standard error`);
+    return garbage(`is not JSON; expected one message ${SHAPE} per line, and logs on standard error`);
   }
   if (!isObject(value)) return garbage(`is not an object; expected ${SHAPE}`);
   const { src, dest, body } = value;

@@ -15,6 +15,7 @@ export interface Report {
   readonly result: 'valid' | 'invalid' | 'unknown';
   readonly reasons: readonly string[];
   readonly workload: RunOptions['workload'];
+  /** Workload-specific statistics. */
   readonly figures: Readonly<Record<string, unknown>>;
   readonly operations: Readonly<Record<string, OperationStatistics>>;
   readonly availability: number | null;
@@ -23,6 +24,7 @@ export interface Report {
     readonly clients: number;
     readonly servers: number;
     readonly lostToPartitions: number;
+    /** The mean number of server-to-server messages per operation. */
     readonly serversPerOperation: number | null;
   };
   readonly convergedMs: number | null;
@@ -64,7 +66,7 @@ function decideVerdict(options: RunOptions, outcome: RunOutcome): Pick<Report, '
   const available = computeAvailability(history);
   if (options.availability !== null && available !== null && available < options.availability) {
     const share = `${roundToTenths(available * 100)} % of the operations succeeded`;
-    violations.push(`not available enough: ${share}, ${roundToTenths(options.availability * 100)} % are required`);
+    violations.push(`availability is too low: ${share}, ${roundToTenths(options.availability * 100)} % are required`);
   }
   if (violations.length > 0) return { result: 'invalid', reasons: [...violations, ...findSilentNodes(history)] };
   const doubts: string[] = [...findings.reasons];
@@ -76,7 +78,7 @@ function decideVerdict(options: RunOptions, outcome: RunOutcome): Pick<Report, '
   return { result: 'valid', reasons: findSilentNodes(history) };
 }
 
-/** Finds nodes that responded to no request, because they hang or ignore requests. */
+/** Finds nodes that never responded, because they hang or ignore requests. */
 function findSilentNodes(history: readonly Operation[]): string[] {
   const nodes = [...new Set(history.map(({ node }) => node))];
   return nodes.flatMap((node) => {

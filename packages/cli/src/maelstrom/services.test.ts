@@ -22,7 +22,7 @@ describe.each([
   ['lin-kv', () => new LinearizableKeyValue()],
   ['seq-kv', () => sequential(1)],
 ])('%s', (_name, create) => {
-  test('reads, writes and swaps, with error 20 for an absent key and 22 for another value', () => {
+  test('supports read, write and cas, with error 20 for a missing key and 22 for a mismatch', () => {
     const service = create();
     expect(service.handle('n1', read('x'))).toMatchObject({ type: 'error', code: 20 });
     expect(service.handle('n1', cas('x', 1, 2))).toMatchObject({ type: 'error', code: 20 });
@@ -102,7 +102,7 @@ describe('seq-kv is sequentially consistent, but not linearizable', () => {
     expect(stale).toBeGreaterThan(100);
   });
 
-  test('a client that changes a key then sees all earlier changes', () => {
+  test('after changing a key, a client sees all earlier changes', () => {
     const service = sequential(4);
     for (let value = 1; value <= 50; value++) {
       service.handle('n1', write('x', value));

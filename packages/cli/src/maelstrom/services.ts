@@ -48,11 +48,11 @@ export function applyToKey(cell: Cell, request: Body): Step {
       return reject(cell, 22, `the value is ${canonicalJson(cell.value)}, not ${canonicalJson(request['from'])}`);
     }
     default:
-      return reject(cell, 10, `a key-value service knows read, write and cas, not "${request.type}"`);
+      return reject(cell, 10, `a key-value service supports read, write and cas, not "${request.type}"`);
   }
 }
 
-/** Whether a request did not change the key. */
+/** Whether a request left the key unchanged. */
 export function isUnchanged(before: Cell, after: Cell): boolean {
   if (before === undefined || after === undefined) return before === after;
   return before === after || canonicalJson(before.value) === canonicalJson(after.value);
@@ -205,7 +205,7 @@ export class TimestampOracle implements Service {
   #next = 0;
 
   handle(_client: string, request: Body): Body {
-    if (request.type !== 'ts') return errorBody(10, `the timestamp oracle knows ts, not "${request.type}"`);
+    if (request.type !== 'ts') return errorBody(10, `the timestamp oracle supports only ts, not "${request.type}"`);
     return { type: 'ts_ok', ts: this.#next++ };
   }
 }

@@ -177,7 +177,7 @@ export class TestRun {
     }
   }
 
-  /** Returns the call function for initialization requests. An error during those is a failure of the node. */
+  /** Returns the call function for initialization requests. Any error in such a request counts as a node failure. */
   #createSetupCall(setupClient: RpcClient, id: string): Call {
     const call = createCall(setupClient, id);
     return async (request) => {
@@ -265,7 +265,7 @@ export class TestRun {
           const destinations = `${this.#nodeIds.join(', ')}, clients and services`;
           this.#failNode(
             id,
-            `sent ${message.body.type} to "${message.dest}", which does not exist; there are ${destinations}`,
+            `sent ${message.body.type} to "${message.dest}", which does not exist; valid destinations are ${destinations}`,
           );
         }
       },

@@ -15,6 +15,7 @@ import { CommandError, ExitCode } from '../exit-code.ts';
  */
 export interface ClusterView {
   readonly members: readonly ConfiguredMember[];
+  /** The ID that the next new member will get. */
   readonly nextMember: number;
   /** The leader's name or ID, or null if none is known. */
   readonly leader: string | number | null;

@@ -87,7 +87,7 @@ export async function replaceMember(
     const learner = await joinAsLearner(name, options, terminal);
     const changes: NumberedChange[] = learner.isLearner ? [{ type: 'promote', member: learner.id }] : [];
     changes.push({ type: 'remove', member: id });
-    // The cluster file lists the new member by now, which may be the next leader.
+    // Locate the cluster again: its file now lists the new member, which may become the next leader.
     await changeWhenReady(locate(options), changes, { learner, timeoutMs: options.timeoutMs }, terminal);
     terminal.progress(`${learner.name} has replaced ${oldName} as a voter.`);
     await waitForExit(located, oldName, terminal);
@@ -127,8 +127,8 @@ export async function transferLeadership(
 }
 
 /**
- * Applies the changes, and prints progress. Retries until the time limit while an earlier change is still in progress
- * or not yet applied by the register store, or while `learner` has not caught up with the leader.
+ * Applies the changes and prints progress. Retries, up to the time limit, in three cases: an earlier change is still in
+ * progress, the register store has not applied that change yet, or `learner` has not caught up with the leader.
  */
 async function changeWhenReady(
   located: LocatedCluster,
@@ -146,7 +146,7 @@ async function changeWhenReady(
       await performMembership(located, request, Math.min(stepMs, remainingMs()));
       return;
     } catch (error) {
-      // A learner may catch up just before a step times out. Retrying is safe, because the change names members by ID.
+      // A learner may catch up just before an attempt times out. Retrying is safe, because the change names members by ID.
       const isOutcomeUnknown = error instanceof CommandError && error.exitCode === ExitCode.unknown;
       mayBeApplied ||= isOutcomeUnknown;
       if (isOutcomeUnknown && learner !== undefined && remainingMs() >= MIN_STEP_MS) continue;
@@ -183,7 +183,7 @@ async function waitForExit({ local }: LocatedCluster, name: string, terminal: Te
   const isRunning = findEntry()?.pid != null;
   if (isRunning) {
     const describeTimeout = (): string =>
-      `${name} was removed, but its process still runs. Check its log in ${directory}.`;
+      `${name} was removed, but its process is still running. Check its log in ${directory}.`;
     await waitUntil(STOP_TIMEOUT_MS, async () => findEntry()?.pid == null, describeTimeout).catch((error: unknown) => {
       terminal.progress(error instanceof Error ? error.message : String(error));
     });
@@ -192,7 +192,7 @@ async function waitForExit({ local }: LocatedCluster, name: string, terminal: Te
   terminal.progress(`${name} has stopped. Its data is still in ${directory}.`);
 }
 
-/** Explains how to start a member that was added before its process runs. */
+/** Explains how to start a member that was added before its process started. */
 function printNotStarted(
   name: string,
   { id, peerUrl }: ConfiguredMember,

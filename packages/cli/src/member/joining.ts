@@ -55,7 +55,7 @@ export async function joinAsLearner(
   return learner;
 }
 
-/** Returns false for a member that was added before its process ran. */
+/** Returns false for a member that has been added but whose process has not started yet. */
 export function hasStarted({ name }: ConfiguredMember): boolean {
   return name !== '';
 }
@@ -83,7 +83,7 @@ async function startJoiner(located: LocatedCluster, name: string, view: ClusterV
       return `${name} was started, but does not answer. Check its log in ${directory}, then run the command again.`;
     },
   );
-  terminal.progress(`${name} runs and waits to be added.`);
+  terminal.progress(`${name} is running and waiting to be added.`);
   return { host: entry.peerHost, port: entry.peerPort };
 }
 

@@ -17,8 +17,8 @@ export class MembershipRejection extends CommandError {
 }
 
 /**
- * Sends the request to the leader, and to other members only if it certainly was not applied. Throws a
- * `MembershipRejection`, or a `CommandError` with exit code 2 (outcome unknown) or 3 (no member responds).
+ * Sends the request to the leader first. Fails over to another member only if the request was definitely not applied.
+ * Throws a `MembershipRejection`, or a `CommandError` with exit code 2 (outcome unknown) or 3 (no member responds).
  */
 export async function performMembership(
   located: LocatedCluster,
@@ -38,7 +38,7 @@ export async function performMembership(
     }
     if (reply.type === 'answered') return reply.answer;
     const { code, outcome, message } = reply.refusal;
-    // The other members know no leader either, because those that know one were tried first.
+    // Do not fail over: members that know of a leader are tried first, so the remaining ones have no leader either.
     if (code === 'NoLeader')
       throw new MembershipRejection(code, `No leader, so nothing was changed. ${quorumAdvice()}`);
     throw outcome === 'unknown' ? unknownOutcomeError(message) : new MembershipRejection(code, message);

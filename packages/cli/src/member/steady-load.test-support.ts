@@ -85,7 +85,7 @@ export class SteadyLoad {
   #memberUrl(index: number): string {
     const file = readClusterFile(this.#directory);
     const member = file?.members[index % file.members.length];
-    if (file === null || member === undefined) throw new Error('the cluster has members');
+    if (file === null || member === undefined) throw new Error('expected the cluster to have members');
     return clientUrl(file, member);
   }
 }

@@ -35,7 +35,7 @@ test('prints latency, availability and staleness by level, with a comparison to 
     expect(data).toMatch(new RegExp(`^write +${level} +all `, 'm'));
   }
   expect(data).toMatch(/^strong +strong +\d+( +(100 %|–)){8} /m);
-  expect(data).toMatch(/^PBS, R = W = 1, nothing spreads +33\.3 % +55\.5 % +70\.4 %$/m);
+  expect(data).toMatch(/^PBS, R = W = 1, no anti-entropy +33\.3 % +55\.5 % +70\.4 %$/m);
   expect(data).toMatch(/^Too few outages and cuts to estimate the availability/m);
 });
 
@@ -77,6 +77,6 @@ test('a missing or invalid plan exits with 2, and the error explains what to do'
   const invalidPlan = await polder('plan', join(directory, 'wrong.json'));
   expect(invalidPlan.code).toBe(ExitCode.unknown);
   expect(invalidPlan.progress).toContain(
-    'regions[0].member is not a known field; known are name, members, load, sessions',
+    'regions[0].member is not a known field; expected one of name, members, load, sessions',
   );
 });

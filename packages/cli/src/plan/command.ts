@@ -24,7 +24,7 @@ interface PlanFlags {
   readonly example?: boolean;
 }
 
-/** After this many events, the simulation yields to signals and to the progress line. */
+/** The simulation yields to the event loop after this many events, to handle signals and update the progress line. */
 const SLICE_EVENTS = 5_000;
 
 export function addPlan(program: Command, terminal: Terminal): void {

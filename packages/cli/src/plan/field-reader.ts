@@ -25,7 +25,7 @@ function formatValue(value: unknown): string {
   return value === undefined ? 'missing' : (JSON.stringify(value) ?? typeof value).slice(0, 60);
 }
 
-/** Characters that are rejected in names, because tables and pictures show them. */
+/** Characters that are rejected in names, because names are printed in tables and charts. */
 const UNPRINTABLE = /\p{Cc}|\p{Bidi_Control}|\p{Surrogate}/u;
 
 export class Fields {
@@ -39,7 +39,7 @@ export class Fields {
     }
     const unknownName = Object.keys(value).find((name) => !knownNames.includes(name));
     if (unknownName !== undefined)
-      throw planError(this.#join(path, unknownName), `is not a known field; known are ${knownNames.join(', ')}`);
+      throw planError(this.#join(path, unknownName), `is not a known field; expected one of ${knownNames.join(', ')}`);
     this.path = path;
     this.#values = new Map(Object.entries(value));
   }

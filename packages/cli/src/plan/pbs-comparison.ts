@@ -1,5 +1,5 @@
 /**
- * Compares a plan with Probabilistically Bounded Staleness (PBS; Bailis and others, 2012). PBS predicts a store with the same
+ * Compares a plan with Probabilistically Bounded Staleness (PBS; Bailis et al., 2012). PBS predicts a store with the same
  * delays, in which a request waits for one member (R = W = 1) or for a majority.
  */
 import {
@@ -11,7 +11,7 @@ import {
   withinVersions,
 } from '@polder/core/simulation';
 
-/** Trials for each pair of regions, and the limit for all pairs together. */
+/** The number of trials per pair of regions. `MAX_TOTAL_TRIALS` caps the sum over all pairs. */
 const TRIALS = 10_000;
 const MAX_TOTAL_TRIALS = 200_000;
 /** The report shows the probability that a read returns one of the last 1, 2 and 3 versions. */
@@ -24,9 +24,7 @@ export interface PbsLatency {
 }
 
 export interface PbsComparison {
-  /**
-   * The probability of reading one of the last k versions, for R = W = 1 without anti-entropy. From the closed formula.
-   */
+  /** The closed-form probability of reading one of the last k versions, for R = W = 1 without anti-entropy. */
   readonly withinVersions: readonly number[];
   /** The latency of reads from a majority, which take one round trip. */
   readonly strongReads: readonly PbsLatency[];
@@ -35,7 +33,7 @@ export interface PbsComparison {
    * added, so the real value is lower.
    */
   readonly strongWrites: readonly PbsLatency[];
-  /** The fraction of writes that reads see after this time, for R = W = 1 and the load of each region. */
+  /** The fraction of writes that are visible to reads after `us`, for R = W = 1, weighted by each region's load. */
   readonly seen: (us: number) => number;
 }
 
@@ -98,7 +96,10 @@ function runTrials(
   return new WarsTrials({ replicas, trials, seed: spec.seed + stream });
 }
 
-/** Returns the index of the member that serves a region: its own, or the first one of the nearest region with a member. */
+/**
+ * Returns the index of the member that serves a region: a local member if there is one, otherwise the first member of
+ * the nearest region.
+ */
 function nearestMember(spec: PlanSpec, memberRegions: readonly number[], region: number): number {
   const localMember = memberRegions.indexOf(region);
   if (localMember >= 0) return localMember;

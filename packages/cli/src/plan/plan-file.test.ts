@@ -63,9 +63,9 @@ test('the example is a valid plan', () => {
 });
 
 test.each<[string, unknown, string]>([
-  ['nothing', null, 'The plan must be an object with regions'],
+  ['null', null, 'The plan must be an object with regions'],
   ['no regions', {}, 'regions must be a list, not missing'],
-  ['a misspelt field', { regions: REGIONS, perMinute: 3 }, 'perMinute is not a known field; known are regions,'],
+  ['a misspelt field', { regions: REGIONS, perMinute: 3 }, 'perMinute is not a known field; expected one of regions,'],
   [
     'a misspelt level',
     { regions: REGIONS, levels: { reads: { stong: 1 } } },
@@ -74,22 +74,22 @@ test.each<[string, unknown, string]>([
   ['no level at all', { regions: REGIONS, levels: { writes: { weak: 0 } } }, 'levels.writes must have a share above 0'],
   ['a share above 1', { regions: REGIONS, reads: 90 }, 'reads must be a number from 0 to 1, not 90'],
   ['a string for a number', { regions: REGIONS, perSecond: '100' }, 'perSecond must be a number from 0.001'],
-  ['half a request', { regions: REGIONS, requests: 1.5 }, 'requests must be an integer, not 1.5'],
+  ['a fractional request count', { regions: REGIONS, requests: 1.5 }, 'requests must be an integer, not 1.5'],
   [
-    'one region twice',
+    'a duplicate region',
     { regions: [{ name: 'a' }, { name: 'a' }] },
-    'regions must have different names, and a is there twice',
+    'regions must have unique names, but a appears twice',
   ],
   ['a region without a name', { regions: [{}] }, 'regions[0].name must be a string of 1 to 100 printable characters'],
-  ['no member', { regions: [{ name: 'ireland', members: 0 }] }, 'regions must have from 1 to 31 members in all, not 0'],
-  ['a plan without load', { regions: [{ name: 'ireland', load: 0 }] }, 'regions must have a load somewhere'],
+  ['no member', { regions: [{ name: 'ireland', members: 0 }] }, 'regions must have from 1 to 31 members in total, not 0'],
+  ['a plan without load', { regions: [{ name: 'ireland', load: 0 }] }, 'regions must include one with a load above 0'],
   [
     'an unknown region and no round trips',
     { regions: [{ name: 'mars' }] },
     'roundTripMs is missing, and Polder does not know the latency of mars, only of virginia',
   ],
   [
-    'a matrix too small',
+    'an undersized matrix',
     { regions: REGIONS, roundTripMs: [[1, 2]] },
     'roundTripMs must have from 2 to 2 elements, not 1',
   ],

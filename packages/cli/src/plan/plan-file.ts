@@ -54,7 +54,7 @@ export function readPlan(text: string, path: string): PlanSpec {
   return parsePlan(parsed);
 }
 
-/** Throws for a plan with too much simulated time, which takes real time even without requests. */
+/** Throws if the plan spans too much simulated time. Even idle periods take real time to simulate. */
 export function checkDuration({ requests, requestsPerSecond }: PlanSpec): void {
   const seconds = Math.round(requests / requestsPerSecond);
   if (seconds <= MAX_SIMULATED_SECONDS) return;
@@ -108,11 +108,11 @@ function parseRegions(fields: Fields): PlanRegion[] {
   );
   const duplicate = regions.find(({ name }, i) => regions.findIndex((other) => other.name === name) !== i);
   if (duplicate !== undefined)
-    throw planError('regions', `must have different names, and ${duplicate.name} is there twice`);
+    throw planError('regions', `must have unique names, but ${duplicate.name} appears twice`);
   const members = regions.reduce((sum, region) => sum + region.members, 0);
   if (members < 1 || members > MAX_MEMBERS)
-    throw planError('regions', `must have from 1 to ${MAX_MEMBERS} members in all, not ${members}`);
-  if (regions.every(({ load }) => load === 0)) throw planError('regions', 'must have a load somewhere');
+    throw planError('regions', `must have from 1 to ${MAX_MEMBERS} members in total, not ${members}`);
+  if (regions.every(({ load }) => load === 0)) throw planError('regions', 'must include one with a load above 0');
   return regions;
 }
 
@@ -185,7 +185,7 @@ function parseDisk(fields: Fields): PlanSpec['disk'] {
   return { minLatencyUs: toUs(min / 2), maxLatencyUs: toUs(max / 2) };
 }
 
-/** Reads the share of each level. Without any, all requests use the default level, eventual. */
+/** Reads the share of each level. If no level is given, all requests use the default level, eventual. */
 function parseWeights(fields: Fields): LevelWeights {
   const value = LEVELS.some((level) => fields.has(level));
   const weight = (level: Level): number =>

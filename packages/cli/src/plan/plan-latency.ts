@@ -1,4 +1,4 @@
-/** Reads the latency of a link. Files have milliseconds, the simulator needs microseconds. */
+/** Parses the latency of a link, converting the file's milliseconds to the simulator's microseconds. */
 import type { Latency, MixturePart } from '@polder/core/simulation';
 import { type Bounds, Fields, parseList, parseNumber, planError } from './field-reader.ts';
 

@@ -52,8 +52,8 @@ export function drawPlanChart(report: PlanReport): string {
 <title id="title">Latency against staleness, by level</title>
 <style>${STYLE}</style>
 <rect width="${WIDTH_PX}" height="${HEIGHT_PX}" rx="10" fill="#fff"/>
-<text class="h" x="24" y="34">What each level costs, and what it gets</text>
-<text class="s" x="24" y="54">A dot is the median of all regions, its line reaches to the 99th percentile; small dots are single regions. Left and low is better.</text>
+<text class="h" x="24" y="34">Latency and staleness of each level</text>
+<text class="s" x="24" y="54">Large dots show the median over all regions, with a line to the 99th percentile. Small dots are single regions. Lower left is better.</text>
 ${panelSvgs.join('\n')}
 ${drawLegend()}
 </svg>
@@ -89,9 +89,9 @@ function buildWritesPanel({ requests, visibility, probedUs }: PlanReport): Panel
   });
   const ticks = [0, 1_000, 10_000, 100_000, 1_000_000, 10_000_000].map((us) => ({
     height: probedUs.indexOf(us) / steps,
-    text: us === 0 ? 'at once' : formatTime(us),
+    text: us === 0 ? '0 ms' : formatTime(us),
   }));
-  return { title: 'Writes: when 99 % of reads of that level see them', points, ticks };
+  return { title: 'Writes: time until 99 % of same-level reads see them', points, ticks };
 }
 
 function drawPanel({ title, points, ticks }: Panel, leftPx: number, fromUs: number, toUs: number): string {

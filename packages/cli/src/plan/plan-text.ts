@@ -13,7 +13,7 @@ import { formatCount, pluralize } from '../simulate/duration.ts';
 import { formatTable } from '../terminal.ts';
 import type { PbsComparison } from './pbs-comparison.ts';
 
-/** With fewer faults, the availability is not meaningful. */
+/** The minimum number of faults for a meaningful availability estimate. */
 const MIN_FAULTS = 20;
 
 export function formatPlan(spec: PlanSpec, report: PlanReport, comparison: PbsComparison): string {
@@ -25,7 +25,7 @@ export function formatPlan(spec: PlanSpec, report: PlanReport, comparison: PbsCo
     formatVersions(report, comparison),
     'Writes: how many reads see a write this long after it was acknowledged',
     formatVisibility(report, comparison),
-    'Second opinion: strong requests as PBS predicts them (majority quorums, no faults, no other writers), in ms',
+    'Cross-check: strong requests as PBS predicts them (majority quorums, no faults, no other writers), in ms',
     formatStrongLatency(report, comparison),
   ].join('\n\n');
 }
@@ -73,7 +73,7 @@ function formatVersions({ requests }: PlanReport, comparison: PbsComparison): st
   const rows = requests
     .filter(({ region, kind }) => region === null && kind === 'read')
     .map(({ level, withinVersions }) => [level, ...(withinVersions ?? []).slice(0, 3).map(formatPercent)]);
-  const pbsRow = ['PBS, R = W = 1, nothing spreads', ...comparison.withinVersions.map(formatPercent)];
+  const pbsRow = ['PBS, R = W = 1, no anti-entropy', ...comparison.withinVersions.map(formatPercent)];
   return formatTable(['LEVEL', 'THE NEWEST', 'ONE OF 2', 'ONE OF 3'], [...rows, pbsRow]);
 }
 
@@ -93,7 +93,7 @@ function formatVisibility({ visibility, probedUs }: PlanReport, comparison: PbsC
   return formatTable(['WRITTEN', 'READ', 'TRIED', ...headers, '99 % BY'], [...rows, pbsRow]);
 }
 
-/** Returns the earliest sampled delay after a write from which at least this fraction of reads sees it. */
+/** Returns the smallest probed delay beyond which at least `fraction` of reads see a write. */
 export function seenByUs({ seen }: PlannedVisibility, probedUs: readonly number[], fraction: number): number | null {
   const lastMissedStep = seen.findLastIndex((share) => share !== null && share < fraction);
   const next = seen.findIndex((share, step) => step > lastMissedStep && share !== null);

@@ -1,4 +1,4 @@
-/** `polder queues`: serves the page of `@polder/client/queue-page` for a cluster of Polder or etcd. */
+/** `polder queues`: serves the page of `@polder/client/queue-page` for a Polder or etcd cluster. */
 import { randomUUID, timingSafeEqual } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
@@ -25,7 +25,7 @@ interface QueuesFlags extends ClusterFlags {
 
 export function addQueues(program: Command, terminal: Terminal): void {
   const command = clusterCommand(program, 'queues')
-    .description('serve a web page with the job queues of a cluster of Polder or etcd; Ctrl-C stops it')
+    .description('serve a web page with the job queues of a Polder or etcd cluster; Ctrl-C stops it')
     .argument('[names...]', 'queues to show (default: all)')
     .option('--prefix <text>', 'key prefix that the applications pass to connect()')
     .option('--port <port>', 'port on 127.0.0.1 (default: a free one)', integer(1, 65_535))

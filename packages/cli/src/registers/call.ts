@@ -5,7 +5,7 @@ import type { LocatedCluster } from '../cluster/locate.ts';
 import { unreachableError } from '../cluster/unreachable.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 
-/** The timeout for looking up a missing key in the other store, which is only needed for a hint. */
+/** The timeout for checking whether a key that the key-value store lacks is a register. Only a hint depends on it. */
 const HINT_TIMEOUT_MS = 1_000;
 
 /** Sends a request to the first member that accepts a connection, and to no other. Throws a `CommandError`. */
@@ -39,7 +39,10 @@ export async function callRegisters(
   throw await unreachableError(located, lastError);
 }
 
-/** Whether the first member has a register with this name, for the hint that the user may mean the other store. */
+/**
+ * Whether the first member has a register with this name. Used to hint that the user may have meant the register store
+ * rather than the key-value store.
+ */
 export async function isRegister([url]: readonly string[], key: string): Promise<boolean> {
   if (url === undefined || key === '') return false;
   try {

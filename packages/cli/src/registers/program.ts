@@ -1,4 +1,4 @@
-/** `polder read`, `write` and `registers status`. Registers are a separate store, not the one of `get` and `put`. */
+/** `polder read`, `write` and `registers status`. Registers are separate from the store that `get` and `put` use. */
 import { existsSync, writeFileSync } from 'node:fs';
 import type { RegisterAnswer, RegisterOperation } from '@polder/client/polder';
 import { type Command, Option } from 'commander';
@@ -32,7 +32,7 @@ interface RegisterOptions extends ClusterFlags {
 export function addRegisters(program: Command, terminal: Terminal): void {
   registerCommand(program, 'read <key>')
     .description('read a register (a separate store from "polder get")')
-    .option('--siblings', 'read all concurrent values, the latest first, of a key that keeps them')
+    .option('--siblings', 'read all concurrent values of a key with siblings enabled, latest first')
     .option('--context-file <file>', 'with --siblings: save the context here, for a write that replaces these values')
     .action(async (key: string, options: RegisterOptions) => {
       const response = await sendRequest(options.siblings ? 'siblings' : 'read', { key }, options);
@@ -53,7 +53,7 @@ export function addRegisters(program: Command, terminal: Terminal): void {
   withExitCodes(registerCommand(program, 'write <key> <value>'), WRITE_EXIT_CODES)
     .description('write a register (a separate store from "polder put")')
     .option('--tag <tag>', 'retry a strong write whose outcome was unknown, with its tag as the idempotency key')
-    .option('--siblings', 'add a concurrent value, to a key that keeps them')
+    .option('--siblings', 'add a concurrent value to a key with siblings enabled')
     .option(
       '--context-file <file>',
       'with --siblings: replace the values that "polder read" saw when it saved this file',
@@ -66,7 +66,7 @@ export function addRegisters(program: Command, terminal: Terminal): void {
     });
   const registers = program.command('registers').description('inspect the registers');
   clusterCommand(registers, 'status')
-    .description('show the state of the registers on each member, and how many writes it misses')
+    .description('show the state of the registers on each member, and how many writes it is behind')
     .option('--json', 'print JSON')
     .action(async (options: ClusterFlags & { json?: boolean }) => {
       const located = locate(options);
@@ -121,7 +121,7 @@ async function sendRequest(
   return response;
 }
 
-/** The cluster, reduced to the member that the flags choose, if any. */
+/** Locates the cluster. With --member, the result contains only that member. */
 function locateTarget({ member, ...flags }: RegisterOptions): LocatedCluster {
   const { local, members } = locate(flags);
   const targets = members.filter(({ name }) => member === undefined || name === member);

@@ -19,7 +19,7 @@ const MIB = 1024 * 1024;
 interface Note {
   /** Whether all members need the same value. Default: they do not. */
   readonly mustMatch?: string;
-  /** Replaces the default of the help text. */
+  /** Overrides the default value that the help text states. */
   readonly default?: string;
   /** Replaces the help text. */
   readonly meaning?: string;
@@ -77,7 +77,7 @@ const SECTIONS: Readonly<Record<string, Readonly<Record<string, Note>>>> = {
     cors: { meaning: 'Origins of [web pages](SECURITY.md#web-pages) that may use the store; `*` allows all' },
     hostWhitelist: {
       meaning:
-        'Host names by which HTTP clients may call a member without TLS. gRPC and `--listen-metrics-urls` ignore it',
+        'Allowed `Host` names in HTTP requests to a member without TLS. gRPC and `--listen-metrics-urls` ignore it',
     },
   },
   Clients: {
@@ -106,14 +106,14 @@ const SECTIONS: Readonly<Record<string, Readonly<Record<string, Note>>>> = {
     peerCertAllowedHostname: {},
     cipherSuites: {
       default: 'Node’s',
-      meaning: 'Cipher suites for TLS 1.2, by etcd’s names. Those of TLS 1.3 are always allowed',
+      meaning: 'Cipher suites for TLS 1.2, named as in etcd. TLS 1.3 suites are always allowed',
     },
   },
   'Logs and tests': {
     logLevel: { meaning: 'Lowest level to log' },
     slowRequestMs: {},
     eventLog: { meaning: 'File for [events with vector clocks](CAUSALITY.md)' },
-    eventLogBytes: { default: '64 MiB', meaning: 'Maximum size of the event log; logging stops there' },
+    eventLogBytes: { default: '64 MiB', meaning: 'Maximum size of the event log; logging stops at this limit' },
     breakable: { meaning: 'Let clients inject faults. Never use it in production' },
   },
 };

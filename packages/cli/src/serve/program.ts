@@ -72,7 +72,7 @@ function addStoreFlags(command: Command): Command {
     )
     .option(
       '--auto-compaction-retention <length>',
-      'history to keep, such as 30m, or 1 for an hour; a number of revisions in mode revision (default: 0, keep all)',
+      'history to keep, such as 30m, or 1 for an hour; a number of revisions in revision mode (default: 0, keep all)',
     );
 }
 
@@ -90,11 +90,11 @@ function addClientFlags(command: Command): Command {
     )
     .option(
       '--listen-client-urls <url>',
-      'where to listen for clients, if they use another address in --members, such as http://0.0.0.0:2379',
+      'where to listen for clients, if not at the address in --members, such as http://0.0.0.0:2379',
     )
     .option(
       '--listen-peer-urls <url>',
-      'where to listen for members, if they use another address in --members, such as http://0.0.0.0:2380',
+      'where to listen for members, if not at the address in --members, such as http://0.0.0.0:2380',
     )
     .option(
       '--listen-metrics-urls <urls>',
@@ -116,7 +116,7 @@ function addClientFlags(command: Command): Command {
     )
     .option(
       '--host-whitelist <hosts>',
-      'host names by which HTTP clients may call this member, if it does not use TLS (default: all)',
+      'allowed Host names in HTTP requests, if this member does not use TLS (default: all)',
     )
     .option('--max-watches <n>', 'maximum number of watches (default: 100000)')
     .addOption(new Option('--log-level <level>', 'lowest level to log (default: info)').choices(LOG_LEVELS))
@@ -150,7 +150,7 @@ function addTlsFlags(command: Command): Command {
     .option('--peer-cert-allowed-hostname <host>', 'reject member certificates that are not valid for this host')
     .option(
       '--cipher-suites <names>',
-      'cipher suites for TLS 1.2, such as TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256,...; those of TLS 1.3 are always allowed',
+      'cipher suites for TLS 1.2, such as TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256,...; TLS 1.3 suites are always allowed',
     )
     .option('--peer-crl-file <file>', 'reject member certificates in this revocation list (CRL)');
 }

@@ -19,7 +19,7 @@ function fromFile(config: object, flags: object = {}, environment: NodeJS.Proces
   return resolveServeConfig({ config: path, ...flags }, environment);
 }
 
-test('a file has the members as a string, as on the command line, or as objects', () => {
+test('the file may list members as a string, as on the command line, or as objects', () => {
   expect(fromFile({ ...VALID_CONFIG, members: MEMBER_LIST }).members).toEqual(MEMBERS);
   expect(fromFile(VALID_CONFIG).members).toEqual(MEMBERS);
 });
@@ -79,10 +79,10 @@ test('rejects a field of the wrong type, and names it', () => {
   for (const [invalidFields, message] of [
     [{ quotaBytes: true }, 'quotaBytes is true. It must be a number of bytes.'],
     [{ quotaBytes: '' }, 'quotaBytes is "". It must be a number of bytes.'],
-    [{ name: 7 }, 'name is 7. It must be text.'],
+    [{ name: 7 }, 'name is 7. It must be a string.'],
     [{ timing: { heartbeatMs: 5 } }, 'timing is {"heartbeatMs":5}'],
     [{ eventLogBytes: 5 }, 'eventLogBytes needs an event log'],
-    [{ members: ['m1'] }, 'members has "m1"'],
+    [{ members: ['m1'] }, 'members has the invalid entry "m1"'],
     [{ members: [{ ...MEMBERS[0], peerport: 1 }] }, 'm1 has the unknown field "peerport"'],
     [{ members: 'm1' }, 'Invalid member "m1". Use name=id@'],
   ] as const) {

@@ -98,7 +98,7 @@ export function resolveServeConfig(
 
 /** Returns the names of POLDER_ variables that match no setting. */
 export function findUnknownVariables(environment: NodeJS.ProcessEnv): string[] {
-  // The variable of dataDirectory is named after its flag.
+  // The environment variable for `dataDirectory` is named after its flag: POLDER_DATA.
   const excluded: readonly string[] = [...FILE_ONLY, 'dataDirectory'];
   const settings = FIELDS.filter((field) => !excluded.includes(field)).map(variableName);
   const knownNames = new Set([...settings, ...CLIENT_VARIABLES, 'CONFIG', 'DATA'].map((name) => `${PREFIX}${name}`));

@@ -36,7 +36,7 @@ test.each([
   expect(memberError('m1 stopped', error)).toMatchObject({ message, exitCode });
 });
 
-test('SIGTERM aborts a start that waits for admission, without an error', async () => {
+test('SIGTERM cleanly aborts a startup that is waiting for admission', async () => {
   const members = await loopbackMembers(2);
   const lines: string[] = [];
   const existingListeners = process.listeners('SIGTERM');

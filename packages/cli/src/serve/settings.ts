@@ -5,14 +5,14 @@ import { TLS_FIELDS } from './tls-config.ts';
 
 export const LOG_LEVELS = ['trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent'] as const;
 
-/** The type of a setting. `read` converts a value, and returns undefined if it is invalid. */
+/** The type of a setting. `parse` converts a value, and returns undefined if it is invalid. */
 interface SettingType {
   readonly expected: string;
   readonly read: (value: unknown) => unknown;
 }
 
 const STRING: SettingType = {
-  expected: 'text',
+  expected: 'a string',
   read: (value) => (typeof value === 'string' && value !== '' ? value : undefined),
 };
 const PATH: SettingType = { ...STRING, expected: 'the path of a file' };
@@ -27,7 +27,7 @@ const MEMBERS: SettingType = {
   read: (value) => (typeof value === 'string' ? parseMembers(value) : Array.isArray(value) ? value : undefined),
 };
 
-/** A comma-separated string, or an array of strings. The member itself validates each. */
+/** A comma-separated string, or an array of strings. The member itself validates each item. */
 function listOf(description: string): SettingType {
   return {
     expected: `${description}, separated by commas, or an array of them`,
@@ -91,7 +91,7 @@ function oneOf(choices: readonly string[]): SettingType {
   return { expected: `one of ${choices.join(', ')}`, read: (value) => choices.find((word) => word === value) };
 }
 
-/** Accepts numbers, and digits from flags and the environment. */
+/** Accepts numbers, and numeric strings from flags and the environment. */
 function integer(minimum: number, expected: string): SettingType {
   const toNumber = (value: unknown): unknown =>
     typeof value === 'string' && /^\d{1,16}$/.test(value) ? Number(value) : value;
@@ -105,7 +105,7 @@ function timing(): SettingType {
     typeof value === 'object' &&
     Object.entries(value ?? {}).every(([name, us]) => names.includes(name) && Number.isSafeInteger(us) && us >= 0);
   return {
-    expected: `an object with these numbers of microseconds: ${names.join(', ')}`,
+    expected: `an object with these fields, in microseconds: ${names.join(', ')}`,
     read: (value) => (isValid(value) ? value : undefined),
   };
 }

@@ -2,7 +2,8 @@
 import { once } from 'node:events';
 
 /**
- * Shorter than the 15 s after which the deployment examples send SIGKILL, so that the process can log why it is killed.
+ * The shutdown deadline. The deployment examples send SIGKILL after 15 s; this expires sooner, so that the process can
+ * log why it is being killed.
  */
 const STOP_LIMIT_MS = 12_000;
 const SIGNALS = ['SIGTERM', 'SIGINT'] as const;
@@ -15,7 +16,6 @@ export class StopRequest {
   #deadline: NodeJS.Timeout | undefined;
   #isReleased = false;
 
-  /** `name` is the member's name. */
   constructor(name: string, stopWithStdin: boolean) {
     this.#name = name;
     for (const signal of SIGNALS) process.once(signal, this.#onRequest);
@@ -32,7 +32,7 @@ export class StopRequest {
     this.#controller.abort();
   };
 
-  /** Ends a process whose disk hangs. `process.exit` cannot, because it joins libuv's threads, and one of them is blocked. */
+  /** Kills this process when disk I/O hangs. `process.exit` would hang too, because it joins libuv's blocked thread. */
   killProcess(): never {
     const problem = 'did not release its files in time (CloseTimeout), so the process kills itself';
     process.stderr.write(`error: ${this.#name} ${problem}. No acknowledged write is lost. Check the disk.\n`);
@@ -41,7 +41,7 @@ export class StopRequest {
     return process.abort();
   }
 
-  /** Restores the signals' default action, which also ends a process that hangs while it exits. */
+  /** Restores the default signal handling, so that a signal can still kill the process if it hangs while exiting. */
   release(): void {
     this.#isReleased = true;
     clearTimeout(this.#deadline);

@@ -55,7 +55,7 @@ describe.runIf(process.platform === 'linux')('systemd', () => {
     fakeSystemd.close();
   });
 
-  test('systemd is notified when a member serves and when it stops', async () => {
+  test('systemd is notified when a member is ready and when it stops', async () => {
     vi.stubEnv('NOTIFY_SOCKET', address());
     const flags = { name: 'm1', data: join(directory, 'data'), members: 'm1=1@127.0.0.1:1/127.0.0.1:2' };
     await expect(serve(resolveServeConfig({ ...flags, data: '/dev/null' }, {}), false)).rejects.toThrow('not start');

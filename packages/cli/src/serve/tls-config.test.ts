@@ -6,7 +6,7 @@ import { resolveServeConfig } from './serve-config.ts';
 const MEMBER = { name: 'm1', data: 'x', members: 'm1=1@h:1/h:2' };
 const directory = temporaryDirectory();
 
-test('reads certificates from flags and the environment, with the names of etcd', () => {
+test('reads TLS settings from flags and the environment, under etcd’s names', () => {
   const flags = { ...MEMBER, certFile: 'c', keyFile: 'k', trustedCaFile: 'ca', clientCertAuth: true };
   const environment = { POLDER_PEER_CERT_FILE: 'pc', POLDER_PEER_KEY_FILE: 'pk', POLDER_PEER_TRUSTED_CA_FILE: 'pca' };
   const config = resolveServeConfig(flags, environment);
@@ -44,7 +44,7 @@ test('an incomplete TLS configuration is rejected, and the error names the missi
   }
 });
 
-test('"polder up" writes the certificates to the files of its members, and removes them at a start without TLS', () => {
+test('"polder up" adds certificates to member configs, and removes them when started without TLS', () => {
   const entry = { name: 'm1', id: 1, peerHost: 'h', peerPort: 1, clientHost: 'h', clientPort: 2, pid: null };
   const read = () => resolveServeConfig({ config: configPath(directory, 'm1') }, {});
   const write = (member: Record<string, string> | null) => {

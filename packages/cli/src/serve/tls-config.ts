@@ -1,4 +1,4 @@
-/** Converts the TLS settings, which have etcd's names, for `startMember`. */
+/** Converts the TLS settings, which are named as in etcd, to `startMember` options. */
 import type { MemberConfig } from '@polder/server';
 import { CommandError, ExitCode } from '../exit-code.ts';
 
@@ -44,7 +44,7 @@ export function buildTlsConfig(readSetting: SettingReader): Pick<MemberConfig, '
     'peerCertFile',
   );
   if (clientTls === null && peerTls === null && readSetting('cipherSuites') !== undefined) {
-    throw missingSettingError('certFile', 'cipherSuites are for TLS');
+    throw missingSettingError('certFile', 'cipherSuites requires TLS');
   }
   if (peerTls === null) return clientTls === null ? {} : { clientTls };
   const { trustedCaFile, clientCertAuth: _, ...files } = peerTls;
@@ -64,9 +64,9 @@ function readTlsFiles(readSetting: SettingReader, fields: readonly [TlsField, Tl
   if (keyFile === undefined) throw missingSettingError(fields[1], 'the certificate needs its private key');
   // As in etcd, a trusted CA alone also requires client certificates.
   if (requiresClientCert && trustedCaFile === undefined)
-    throw missingSettingError(fields[2], 'client certificates are verified with it');
+    throw missingSettingError(fields[2], 'a CA is needed to verify client certificates');
   if (crlFile !== undefined && trustedCaFile === undefined) {
-    throw missingSettingError(fields[2], 'revocation lists are for certificates of the CAs in it');
+    throw missingSettingError(fields[2], 'a revocation list requires a trusted CA');
   }
   return {
     certFile,
@@ -96,7 +96,7 @@ function withRestrictions<Files extends object>(
     return [[name, value]];
   });
   if (files === null) {
-    if (rules.length > 0) throw missingSettingError(certificate, 'this name is for TLS');
+    if (rules.length > 0) throw missingSettingError(certificate, 'restricting certificate names requires TLS');
     return null;
   }
   const suites = readSetting('cipherSuites');

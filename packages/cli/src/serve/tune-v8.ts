@@ -2,8 +2,8 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 
 /**
- * Sets V8 flags for a member. These did not help: `--single-threaded-gc`, a larger young generation or initial heap,
- * disabling Maglev, fewer compiler threads.
+ * Sets V8 flags for a member. Other settings were tried and did not help: `--single-threaded-gc`, a larger young
+ * generation or initial heap, disabling Maglev, and fewer compiler threads.
  */
 export function tuneV8(): void {
   // V8 counts the buffers of requests and log entries towards its heap limit. A member's heap is small, so large values
@@ -14,7 +14,7 @@ export function tuneV8(): void {
   // request alive, and each minor GC would take three times as long.
   setFlagsFromString('--no-allocation-site-pretenuring');
   // A minor GC copies the newest log entries and changes, and pauses every request. By default V8 starts one when the
-  // young generation is 80 % full. A threshold below this one shortens the pauses only a little, and costs CPU.
+  // young generation is 80% full. Going below 25% barely shortens the pauses further, and costs CPU.
   setFlagsFromString('--minor-gc-task-trigger=25');
   // Most functions of a member run once per batch and take few of their branches. With V8's default of 3,000, a member
   // with few clients would run partly optimized code for tens of thousands of requests, and use a fifth more CPU.
@@ -25,14 +25,14 @@ export function tuneV8(): void {
 const STARTUP_GC_DELAY_MS = 5_000;
 
 /**
- * Frees the garbage from startup, about 6 MB. V8 collects only when a process allocates, so an idle member would keep
- * it.
+ * Frees about 6 MB of startup garbage. V8 collects only when a process allocates, so an idle member would never free
+ * that memory.
  */
 export function collectGarbageOnceStarted(): void {
   setTimeout(() => {
     setFlagsFromString('--expose-gc');
     const collect = runInNewContext('gc') as () => void;
-    // V8 accepts its code cache only under the flags with which it was written.
+    // Reset the flag, because V8 accepts its code cache only under the flags with which the cache was written.
     setFlagsFromString('--no-expose-gc');
     collect();
   }, STARTUP_GC_DELAY_MS).unref();

@@ -128,7 +128,7 @@ function addHunt(program: Command, terminal: Terminal, setExit: (code: ExitCode)
   withExitCodes(merge, {
     0: 'no violation',
     1: 'violation found, or an event that the scenario expects never occurred',
-    2: 'a part is missing, unfinished or of another campaign; or wrong usage',
+    2: 'a part is missing, unfinished or from another campaign; or wrong usage',
   });
 }
 

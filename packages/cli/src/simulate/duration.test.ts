@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { formatCount, formatDuration, parseDurationFlag } from './duration.ts';
 
-test('parses durations with units, and formats them so that they parse again', () => {
+test('parses durations with units, and formatting round-trips', () => {
   for (const [text, ms] of [
     ['500ms', 500],
     ['30s', 30_000],

@@ -43,8 +43,8 @@ export function drawRun(report: DrawableRun): string {
 }
 
 /**
- * Lists the network frames that a trace drops or delays. Empty for simulated programs, whose explanation already names
- * them.
+ * Lists the network frames that a trace drops or delays. Returns [] for simulated programs, because their explanation
+ * already lists those frames.
  */
 export function formatFrames(frames: readonly TracedFrame[], story: readonly StoryStep[] = []): string[] {
   if (hasProgramActions(story)) return [];
@@ -111,7 +111,7 @@ function pairOperations(history: readonly HistoryEvent[]): DrawnOperation[] {
     if (operationIndex === undefined || invocation === undefined) continue;
     pendingByProcess.delete(process);
     const completedAt = type === 'info' ? Number.POSITIVE_INFINITY : position;
-    // The value of a read is in its response, that of a write in its request.
+    // A read's value is in its response; a write's value is in its request.
     operations[operationIndex] = {
       ...invocation,
       outcome: type,

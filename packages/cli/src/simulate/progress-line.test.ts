@@ -10,7 +10,7 @@ function createProgressLine(isTTY: boolean): { lines: string[]; written: string[
   const written: string[] = [];
   const terminal: Terminal = {
     data: () => {
-      throw new Error('progress is not data');
+      throw new Error('progress must not be written to stdout');
     },
     bytes: () => {},
     progress: (text) => void lines.push(text),
@@ -34,7 +34,7 @@ test('without a terminal, prints a line every ten seconds', () => {
   expect(written).toEqual([]);
 });
 
-test('in a terminal, overwrites one line, which fits the screen, and clears it at the end', () => {
+test('in a terminal, rewrites a single line truncated to the screen width, and clears it at the end', () => {
   const { lines, written, line } = createProgressLine(true);
   vi.advanceTimersByTime(1_000);
   expect(written).toHaveLength(5);

@@ -16,7 +16,7 @@ export class ProgressLine {
   readonly #getText: (isTty: boolean) => string;
   readonly #timer: NodeJS.Timeout;
 
-  /** Calls `text` for each update. Prints nothing if it returns ''. */
+  /** Calls `getText` for each update, and prints nothing if the result is ''. */
   constructor(terminal: Terminal, text: (isTty: boolean) => string, screen: Screen = process.stderr) {
     this.#terminal = terminal;
     this.#screen = screen;

@@ -63,9 +63,9 @@ export async function loadScenario(source: ScenarioSource): Promise<AnyScenario>
   const candidate = module[exported];
   if (isScenario(candidate)) return candidate;
   const names = Object.keys(module).filter((name) => isScenario(module[name]));
-  const hint = names.length === 0 ? 'it has no export that is' : `--export could name ${names.join(', ')}`;
+  const hint = names.length === 0 ? 'nor is any other export' : `use --export with one of: ${names.join(', ')}`;
   throw usageError(
-    `${path}: the export "${exported}" is not a scenario made with scenario() of @polder/testing (${hint})`,
+    `${path}: the export "${exported}" is not a scenario made with scenario() from @polder/testing (${hint})`,
   );
 }
 

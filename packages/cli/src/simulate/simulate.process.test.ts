@@ -24,8 +24,8 @@ const MODULE_HEADER = `
 `;
 
 /**
- * Raft's general random-fault scenario with a short fault phase, so that the tests are quick. The user's module defines
- * the same one.
+ * The fault phase of `quickScenario`, a shortened version of Raft's general random-fault scenario. The user module
+ * below defines the same scenario.
  */
 const QUICK_FAULT_PHASE_US = 400_000;
 const { spec } = generalRaft();
@@ -93,7 +93,7 @@ function deterministicFields(report: CampaignReport): Partial<CampaignReport> {
   return { scenario, seeds, violations, undecided, events, counts, faults, operations, frames, stopped, sometimes };
 }
 
-test('a hunt on two threads has the same results as its seeds have in this process', async () => {
+test('a hunt on two threads gives the same results as running its seeds in this process', async () => {
   const { code, out } = await polder(
     'hunt',
     ...QUICK_FLAGS,
@@ -126,7 +126,7 @@ test('the parts of a campaign together have the same results as the whole', asyn
   expect(await polder('hunt', 'merge', ...files.slice(1))).toMatchObject({ code: 2 });
 });
 
-test('finds a violation in the scenario of a file, shrinks it, saves it and replays it', async () => {
+test('finds a violation in a scenario file, then shrinks, saves and replays it', async () => {
   const hunt = await polder('hunt', '--scenario', 'broken.ts', '--seeds', '40', '--out', 'found');
   expect(hunt.code).toBe(1);
   expect(hunt.out).toMatch(/Seed \d+ violates the invariant ".+":/);
@@ -171,7 +171,7 @@ test('finds the lowest seed with any number of threads', async () => {
     return JSON.parse(out).traces[0].seed;
   };
   const singleThreadSeed = await findSeed('1');
-  expect(singleThreadSeed, 'there are lower ones that are sound').toBeGreaterThan(1);
+  expect(singleThreadSeed, 'some lower seeds must pass').toBeGreaterThan(1);
   expect(await findSeed('2')).toBe(singleThreadSeed);
 });
 
@@ -269,7 +269,7 @@ test('sim prints a line of JSON for each event, and the same lines for the same 
 
 test('zoo --bug tests one bug, and exits with 1 if it is missed', async () => {
   const bug = BUGS.find(({ id }) => id === 'r8-reads-before-own-commit');
-  if (bug === undefined) throw new Error('the zoo has it');
+  if (bug === undefined) throw new Error('the bug is missing from the zoo');
   const { code, out } = await polder('zoo', '--bug', bug.id, '--json');
   const [row] = JSON.parse(out).bugs;
   expect(row).toMatchObject({ id: bug.id, rule: 'Linearizability', caught: true });

@@ -10,13 +10,13 @@ const traces = walk().filter((path) => path.startsWith(FOLDER) && path.endsWith(
 describe('the trace corpus', () => {
   test('has traces, unless its README says that there are none yet', () => {
     const readmeSaysEmpty = text(`${FOLDER}README.md`).includes('There is none yet');
-    expect(readmeSaysEmpty, 'the README says "There is none yet" exactly when that is so').toBe(traces.length === 0);
+    expect(readmeSaysEmpty, 'the README must say "There is none yet" only if there are no traces').toBe(traces.length === 0);
   });
 
   for (const path of traces) {
     test(`${path} no longer violates any invariant`, async () => {
       const trace = parseTrace(text(path));
-      expect(trace.violation, 'a trace of the corpus names the rule that it once broke').not.toBeNull();
+      expect(trace.violation, 'a corpus trace must record the invariant that it once violated').not.toBeNull();
       const name = BUILT_INS.find((builtIn) => builtIn === trace.scenario);
       if (name === undefined) throw new Error(`no built-in scenario is called ${trace.scenario}`);
       const scenario = await loadScenario({ type: 'builtIn', name });

@@ -37,6 +37,6 @@ export function formatSummary(summary: SnapshotSummary): string {
   const { index, term, revision, compactRevision, keys, pastVersions, sizeBytes, fileBytes } = summary;
   return formatTable(
     ['REVISION', 'KEYS', 'PAST VERSIONS', 'COMPACTED', 'DATA BYTES', 'FILE BYTES', 'INDEX', 'TERM', 'CHECKSUM'],
-    [[revision, keys, pastVersions, compactRevision, sizeBytes, fileBytes, index, term, 'holds'].map(String)],
+    [[revision, keys, pastVersions, compactRevision, sizeBytes, fileBytes, index, term, 'valid'].map(String)],
   );
 }

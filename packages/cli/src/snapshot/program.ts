@@ -45,7 +45,7 @@ export function addSnapshot(program: Command, terminal: Terminal): void {
       integer(1, 65_000),
     )
     .option('--name <name>', 'create only the directory of this member; repeat for each member, with the same file')
-    .option('--cluster <name>', 'with --name: name of the new cluster, not used before')
+    .option('--cluster <name>', 'with --name: name of the new cluster, which must not have been used before')
     .addOption(
       new Option('--consensus <protocol>', 'consensus protocol of the new cluster')
         .choices(CRASH_TOLERANT_PROTOCOLS)
@@ -53,7 +53,7 @@ export function addSnapshot(program: Command, terminal: Terminal): void {
     )
     .option(
       '--bump-revision <n>',
-      'increase the revision by n and compact the history, so that clients which saw revisions after the backup read again; ' +
+      'increase the revision by n and compact the history, so that clients that saw later revisions resynchronize; ' +
         '0 keeps the revision and the history',
       integer(0, 1_000_000_000_000),
       1_000_000_000,

@@ -21,7 +21,7 @@ export interface RestoreCommand {
 
 const DEFAULT_MEMBER_COUNT = 3;
 
-/** Checks the complete file before it creates anything. Deletes what it created if it fails. */
+/** Verifies the whole backup before creating anything. On failure, deletes whatever was created. */
 export async function restoreSnapshot(file: string, options: RestoreCommand, terminal: Terminal): Promise<void> {
   const directory = resolve(options.data);
   const { name, cluster, consensus, bumpRevision, members = DEFAULT_MEMBER_COUNT } = options;

@@ -8,7 +8,10 @@ import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
 import type { Terminal } from '../terminal.ts';
 import { inspectSnapshot } from './inspect.ts';
 
-/** A member that sends nothing for this long is considered dead. A large store needs some seconds for its first bytes. */
+/**
+ * A member that sends nothing for this long is considered dead. A large store may take several seconds to start
+ * sending.
+ */
 const IDLE_TIMEOUT_MS = 60_000;
 
 /** Writes, syncs and checks a temporary file, then renames it, so that `file` is always a complete backup. */

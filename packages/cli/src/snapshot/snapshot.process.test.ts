@@ -13,7 +13,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 const COMMAND = fileURLToPath(new URL('../../bin/polder.js', import.meta.url));
 const execFileAsync = promisify(execFile);
 const KEYS = 40;
-/** Large enough for several pieces of the backup and several flushes of the store. */
+/** Large enough that the backup spans several chunks and the store flushes several times. */
 const VALUE = 'v'.repeat(20_000);
 
 let directory = '';
@@ -91,7 +91,7 @@ describe('polder snapshot', () => {
     const summary = JSON.parse(await polder('snapshot', 'status', pathTo('backup'), '--json'));
     expect(summary).toMatchObject({ revision: KEYS + 2, keys: 29, compactRevision: 0 });
     expect(summary.fileBytes).toBe((await readFile(pathTo('backup'))).length);
-    expect(await polder('snapshot', 'status', pathTo('backup'))).toContain('holds');
+    expect(await polder('snapshot', 'status', pathTo('backup'))).toContain('valid');
     expect((await readdir(directory)).filter((name) => name.endsWith('.part'))).toEqual([]);
     await stopCluster();
 
@@ -108,7 +108,7 @@ describe('polder snapshot', () => {
     expect(newIdentity.directory).not.toBe(oldIdentity.directory);
   });
 
-  it('rejects damaged and incomplete files and directories that are not empty, and leaves no files', async () => {
+  it('rejects corrupt or truncated backups and non-empty directories, leaving no files behind', async () => {
     const bytes = await readFile(pathTo('backup'));
     await writeFile(pathTo('cut'), bytes.subarray(0, bytes.length - 5));
     await writeFile(pathTo('damaged'), bytes);
@@ -129,13 +129,13 @@ describe('polder snapshot', () => {
     expect(await readdir(directory)).not.toContain('never');
   });
 
-  it('keeps an existing directory, but no files in it, if the disk is full', async ({ skip }) => {
+  it('leaves an existing directory in place but empty if the disk is full', async ({ skip }) => {
     const unshareFlags = ['--user', '--map-root-user', '--mount', 'sh', '-c'];
     const mount = `mkdir -p ${pathTo('disk')} && mount -t tmpfs -o size=60k tmpfs ${pathTo('disk')}`;
     try {
       await execFileAsync('unshare', [...unshareFlags, mount]);
     } catch {
-      return skip('This system lets nobody mount a file system in a name space of their own');
+      return skip('This system does not allow mounts in a user namespace');
     }
     const restore = `"$0" "$1" snapshot restore ${pathTo('backup')} --data ${pathTo('disk')} 2>&1; ls -A ${pathTo('disk')}`;
     const { stdout } = await execFileAsync(

@@ -3,7 +3,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { runScript } from '../chaos/script.ts';
 import { ByzantineSteps } from './byzantine-steps.ts';
 
-test('four members survive a Byzantine primary, and the checker names the violation that two of them cause', async () => {
+test('four members survive a Byzantine primary, and the checker catches two Byzantine members', async () => {
   const byzantineSteps = new ByzantineSteps();
   onTestFinished(() => byzantineSteps.close());
   const messages: string[] = [];
@@ -12,7 +12,7 @@ test('four members survive a Byzantine primary, and the checker names the violat
     onStep: (_, { text }) => messages.push(text),
   });
   expect(messages).toEqual([
-    expect.stringMatching(/tells half of the others something else; then m\d leads.*which are linearizable$/),
-    expect.stringMatching(/^m\d and m\d lie.* read no value at key .* acknowledged at event/),
+    expect.stringMatching(/sends conflicting messages; then m\d leads.*which are linearizable$/),
+    expect.stringMatching(/^m\d and m\d equivocate.* read no value at key .* acknowledged at event/),
   ]);
 });

@@ -25,7 +25,7 @@ export class ByzantineSteps {
   readonly cluster = new Cluster<ClusterMember>([]);
   readonly steps: readonly Step<ClusterFault>[] = [
     {
-      description: 'PBFT, where members may lie: one of four does',
+      description: 'PBFT: one of four members is Byzantine',
       do: async () => {
         await this.#start();
         await this.#clients.writeUntilAcknowledged(this.cluster.members.slice(0, 1), TIMEOUT_MS);
@@ -34,7 +34,7 @@ export class ByzantineSteps {
       expects: (corruptedMs) => this.#expectLinearizable(corruptedMs),
     },
     {
-      description: 'two of four lie, which is one too many',
+      description: 'two of four are Byzantine, one too many',
       do: () => this.#corruptTwo(),
       expects: () => this.#expectViolation(),
     },
@@ -83,7 +83,7 @@ export class ByzantineSteps {
     const { result, violation } = checkLinearizable(history);
     if (result !== 'valid') throw new Error(violation?.sentence ?? 'the checker gave up');
     const { length } = history.filter(({ type }) => type === 'ok');
-    return `${formatNames(this.#byzantine)}, the primary, tells half of the others something else; then ${newPrimary.name} leads, and after ${duration} ${formatNames(honest)} have done ${length} writes and reads, which are linearizable`;
+    return `${formatNames(this.#byzantine)}, the primary, sends conflicting messages; then ${newPrimary.name} leads, and after ${duration} ${formatNames(honest)} have done ${length} writes and reads, which are linearizable`;
   }
 
   /**
@@ -112,9 +112,9 @@ export class ByzantineSteps {
         );
       const { violation } = checkLinearizable(this.#clients.history);
       if (violation === undefined) return null;
-      return `${formatNames(this.#byzantine)} lie, and the answers are no longer linearizable. The checker: "${violation.sentence}"`;
+      return `${formatNames(this.#byzantine)} equivocate, and the history is no longer linearizable. The checker: "${violation.sentence}"`;
     };
-    return expectEventually(attempt, () => 'they have broken nothing');
+    return expectEventually(attempt, () => 'the Byzantine members have not caused a violation');
   }
 
   /** Returns no fault if exactly these members are already Byzantine. */
@@ -130,8 +130,8 @@ export class ByzantineSteps {
   }
 
   /**
-   * Returns the primary according to an honest member. A member that has started a view change alone knows no primary
-   * until the others follow.
+   * Returns the primary according to an honest member. Retries, because a member that has started a view change alone
+   * has no primary until the others follow.
    */
   #findPrimary(): Promise<ClusterMember> {
     const findPrimary = async (): Promise<ClusterMember | null> => {

@@ -23,13 +23,14 @@ export class ExternalMember implements ClusterMember {
 
   async apply(fault: MemberFault): Promise<string | null> {
     const isKill = fault.type === 'crash' && !fault.power;
-    if (this.#local === null || !(isKill || fault.type === 'restart')) return `it needs a member of "polder chaos"`;
+    if (this.#local === null || !(isKill || fault.type === 'restart')) return `this fault requires a member started by "polder chaos"`;
     await sendControlRequest(this.#local, isKill ? 'fail' : 'recover', this.name);
     return null;
   }
 
   /**
-   * Also clears faults left by other commands. A member that is down can be skipped, because it restarts without any.
+   * Also clears link faults left by other commands. A member that is down needs no clearing, because it restarts with
+   * no faults.
    */
   async setLinks(rules: readonly LinkFault[]): Promise<void> {
     const faults = rules.filter(({ mode }) => mode !== 'clear');
@@ -42,7 +43,7 @@ export class ExternalMember implements ClusterMember {
 
   async revive(): Promise<void> {
     if (this.#local === null || (await this.#isReachable())) return;
-    // The member is either paused or dead. The command for the other state is rejected harmlessly.
+    // The member is either paused or dead, so send both commands. The one that does not apply is rejected harmlessly.
     await sendControlRequest(this.#local, 'resume', this.name).catch(() => undefined);
     await sendControlRequest(this.#local, 'recover', this.name).catch(() => undefined);
     if ((await pollUntil(() => this.#isReachable())) !== null) return;

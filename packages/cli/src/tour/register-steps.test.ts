@@ -19,7 +19,7 @@ afterAll(async () => {
 
 const createSide = (index: number, size: number): Side => ({ name: `m${index + 1}`, url: urls[index] ?? '', size });
 
-test('shows each level on both sides of a partition, and the same value on all members after it', async () => {
+test('shows each level on both sides of a partition, and convergence after it heals', async () => {
   const registerSteps = new RegisterSteps('tour/register');
   await registerSteps.writeInitialValue(urls[0] ?? '');
   network.cut('m1');
@@ -32,7 +32,7 @@ test('shows each level on both sides of a partition, and the same value on all m
       /written in \d+ ms by 1, and read +written in \d+ ms by 2, and/,
     );
   }
-  expect(rows.at(-2)).toMatch(/^strong +NoMajority after \d+ ms: it did nothing +written in \d+ ms by 2, 3, and read/);
+  expect(rows.at(-2)).toMatch(/^strong +NoMajority after \d+ ms: not applied +written in \d+ ms by 2, 3, and read/);
   expect(rows.at(-1)).toMatch(/^strong, else eventual +written at eventual in \d+ ms by 1, and read +written in/);
   const healedMs = performance.now();
   network.heal('m1');

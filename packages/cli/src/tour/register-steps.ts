@@ -40,7 +40,10 @@ export class RegisterSteps {
     this.#key = key;
   }
 
-  /** Waits for a first strong write, before the partition. A new store needs all members for it. */
+  /**
+   * Retries until a first strong write succeeds. This must precede the partition, because the first write to a new
+   * store needs all members.
+   */
   async writeInitialValue(url: string): Promise<void> {
     let refusal = '';
     const isWritten = async (): Promise<boolean> => {
@@ -106,7 +109,7 @@ export class RegisterSteps {
     if (reply.type === 'refused') {
       const { code, outcome } = reply.refusal;
       if (expected !== null || outcome !== 'notApplied') throw new Error(`${value}: ${code}, ${outcome}`);
-      return `${code} after ${duration}: it did nothing`;
+      return `${code} after ${duration}: not applied`;
     }
     const { level, reached } = reply.answer;
     if (level !== expected) throw new Error(`${value}: served at ${level} without a majority`);

@@ -91,7 +91,7 @@ export class Tour {
       description: 'start it again on the same data',
       afterMs: PAUSE_BETWEEN_STEPS_MS,
       do: () => [{ type: 'restart', member: this.#victim.id }],
-      expects: () => this.#cluster.waitForLeader().then(() => `${this.#victim.name} is back and follows`),
+      expects: () => this.#cluster.waitForLeader().then(() => `${this.#victim.name} is back as a follower`),
     },
     {
       description: 'cut off a minority that holds the leader',
@@ -100,13 +100,13 @@ export class Tour {
     },
     { description: 'write one register at each level on both sides', expects: () => this.#expectLevelGuarantees() },
     {
-      description: 'heal the network: the members become equal',
+      description: 'heal the network: the members converge',
       afterMs: PAUSE_BETWEEN_STEPS_MS / 2,
       do: () => [{ type: 'heal' }],
       expects: (healedMs) => this.#expectConvergence(healedMs),
     },
     {
-      description: 'the register is one again',
+      description: 'the register converges',
       expects: () => this.#registerConvergence.finally(() => this.#clients.start()),
     },
     {
@@ -128,7 +128,7 @@ export class Tour {
     await runScript(steps, { apply, onStep: (description, outcome) => this.#printStep(description, outcome) });
   }
 
-  /** Prints the sentence of a step, with its table below it, if any. */
+  /** Prints a step's summary line, followed by its table, if any. */
   #printStep(description: string, { isOk, text, tookMs }: Outcome): void {
     if (!isOk) this.#failedSteps++;
     const label = isOk ? this.#terminal.style('green', 'ok  ') : this.#terminal.style('red', 'FAIL');
@@ -217,7 +217,7 @@ export class Tour {
   async #expectLevelGuarantees(): Promise<string> {
     const { minority, majority } = this.#partition;
     const table = await this.#registers.duringPartition(toSide(minority), toSide(majority));
-    return `strong needs a majority, the others serve; the caller chooses\n${table}`;
+    return `strong needs a majority, weaker levels stay available; the caller chooses\n${table}`;
   }
 
   /** Waits until all members have the same commit index, revision, and keys of this tour. */
@@ -231,7 +231,7 @@ export class Tour {
     this.#registerConvergence.catch(() => undefined);
     await this.#clients.pause();
     const problem = await this.#cluster.waitForConvergence(LIMIT_MS);
-    if (problem !== null) throw new Error(`not equal after ${LIMIT_MS / 1000} s: ${problem}`);
+    if (problem !== null) throw new Error(`not converged after ${LIMIT_MS / 1000} s: ${problem}`);
     const describeCommonState = async (): Promise<string | false> => {
       const [first, ...statuses] = await this.#cluster.statuses();
       if (!first || statuses.some((each) => each?.commit !== first.commit || each.revision !== first.revision))
@@ -266,7 +266,7 @@ export class Tour {
     const lost = await this.#clients.findLostWrites();
     if (lost.length > 0) throw new Error(`${lost.length} acknowledged writes are lost, such as ${lost[0]}`);
     const { acknowledgedValues, keys } = this.#clients;
-    return `${acknowledgedValues.size} keys written once all hold their value; all ${keys.size} keys read`;
+    return `${acknowledgedValues.size} write-once keys have their values; all ${keys.size} keys read`;
   }
 }
 

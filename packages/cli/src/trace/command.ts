@@ -45,7 +45,7 @@ export function addTrace(program: Command, terminal: Terminal, setExit: (code: E
   withExitCodes(chain, { 1: 'there is no chain' });
   addFileCommand(trace, 'diagram <file>')
     .description('draw a space-time diagram: an SVG file beside <file>, or text if the output is a pipe')
-    .option('--text', 'print text, also in a terminal')
+    .option('--text', 'print text, even in a terminal')
     .option('--output <path>', 'write SVG to this file')
     .option('--limit <n>', 'draw at most n events', createLimitParser(1), 500)
     .action((path: string, options: DiagramOptions) => {
@@ -60,7 +60,7 @@ function addFileCommand(parent: Command, nameAndArguments: string): Command {
     .option('--trace <label>', 'trace to read, by label or number, if the file has several')
     .option(
       '--parser <regexp>',
-      "regular expression with the groups host, clock and event (default: the file's first line, or that of ShiViz)",
+      "regular expression with the groups host, clock and event (default: the file's first line, or ShiViz's default pattern)",
     )
     .option(
       '--delimiter <regexp>',

@@ -9,7 +9,10 @@ export interface DiagramOptions extends TraceOptions {
   readonly output?: string;
 }
 
-/** Writes SVG to `--output` if given. Otherwise prints text if `--text` is set or stdout is piped, and else writes `<path>.svg`. */
+/**
+ * Writes SVG to `--output` if given. Without it, prints text if `--text` is set or stdout is piped, and otherwise
+ * writes `<path>.svg`.
+ */
 export function traceDiagram(path: string, options: DiagramOptions, terminal: Terminal, isTty: boolean): void {
   const log = readLog(path, options);
   if (options.output === undefined && (options.text === true || !isTty)) {

@@ -13,7 +13,10 @@ interface Log {
 
 const EVENT = /^(\S+) (\{.*\}) \S+ \S+$/;
 
-/** Joins the files of members, and notes removed events in the label. Concatenates files from other programs unchanged. */
+/**
+ * Joins the members' logs, and records the number of removed events in the trace label. Logs from other programs are
+ * concatenated unchanged.
+ */
 export function joinLogs(texts: readonly string[]): string {
   const logs = texts.map(parse).filter((log) => log !== null);
   if (logs.length < texts.length) return texts.map((text) => (text.endsWith('\n') ? text : `${text}\n`)).join('');
@@ -39,7 +42,7 @@ export function joinLogs(texts: readonly string[]): string {
   const bodies = logs.map(({ events }) => events.map(({ text }) => text).join(''));
   const removedCount = initialCount - countEvents(logs);
   const label =
-    removedCount === 0 ? '' : shiVizDelimiter(`without ${removedCount} events whose causes are in no file yet`);
+    removedCount === 0 ? '' : shiVizDelimiter(`without ${removedCount} events whose causes are not logged yet`);
   return `${shiVizHeader('polder')}${label}${bodies.join('')}`;
 }
 
@@ -62,7 +65,7 @@ function parse(text: string): Log | null {
   return { process, events };
 }
 
-/** Returns an empty clock if the text is invalid. The reader of the joined log reports it. */
+/** Returns an empty clock for invalid JSON. The error is reported later, when the joined log is parsed. */
 function parseClock(clock: string): Readonly<Record<string, number>> {
   try {
     return JSON.parse(clock) as Record<string, number>;

@@ -40,7 +40,7 @@ function toJson({ label, result, skipped }: Trace): unknown {
 function formatTrace(path: string, { label, result, skipped }: Trace, number: number): string {
   const lines = [label === '' ? `trace ${number}` : `trace ${number}: ${label}`];
   if (skipped.count > 0)
-    lines.push(`ignored ${skipped.count} lines that belong to no event, the first is line ${skipped.firstLine}`);
+    lines.push(`ignored ${skipped.count} lines that belong to no event, starting at line ${skipped.firstLine}`);
   if (result.type === 'malformed') return [...lines, formatClockProblem(path, result.problem)].join('\n');
   const { log } = result;
   const rows = log.processes.map((process) => [process, String(log.eventCount(process))]);

@@ -58,7 +58,10 @@ function readLogText(path: string): string {
   );
 }
 
-/** Reads the trace that the flags choose. Throws if several fit (exit code 2) or if a clock is malformed (exit code 1). */
+/**
+ * Reads the trace that the flags select. Throws if the selection is ambiguous (exit code 2) or a clock is malformed
+ * (exit code 1).
+ */
 export function readLog(path: string, options: TraceOptions): EventLog {
   const traces = readTraces(path, options);
   const { result } = selectTrace(path, traces, options.trace);
@@ -74,7 +77,7 @@ function selectTrace(path: string, traces: readonly Trace[], selector: string | 
   throw new CommandError(ExitCode.unknown, `${path} has ${traces.length} traces. Choose one with --trace: ${names}`);
 }
 
-/** Finds an event by its process and its number there, such as `orders:3`. Process names may contain colons. */
+/** Finds an event by its process and its sequence number, such as `orders:3`. Process names may contain colons. */
 export function findEvent(log: EventLog, name: string): EventId {
   const match = /^(.+):(\d{1,10})$/.exec(name);
   const [process, sequence] = match === null ? [name, Number.NaN] : [match[1] as string, Number(match[2])];

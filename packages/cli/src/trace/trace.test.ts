@@ -45,7 +45,7 @@ function buildShopEvents(): LoggedEvent[] {
   payments.receive(request.clock, 'hears');
   stock.local('reserves', { key: 'order 17' });
   payments.local('charges', { key: 'order 17' });
-  orders.receive(stock.send('answers').clock, 'is glad');
+  orders.receive(stock.send('answers').clock, 'completes');
   return events;
 }
 
@@ -192,12 +192,13 @@ test('joins the event logs of a directory, without events whose causes are missi
   write();
   expect(await run('summary', directory)).toMatchObject({ code: 0, out: expect.stringContaining('6 events of 2') });
 
-  // Simulates a first file that was read before the second message was sent. Its receipt and later events are removed.
+  // Simulates m1's log being read before the second message was sent. That message's receipt and all later events are
+  // removed.
   files.get('m1')?.splice(1);
   write();
   const { code, out } = await run('summary', directory);
   expect(code).toBe(0);
-  expect(out).toContain('trace 1: without 2 events whose causes are in no file yet');
+  expect(out).toContain('trace 1: without 2 events whose causes are not logged yet');
   expect(out).toContain('2 events of 2 processes');
 
   rmSync(join(directory, 'm1.shiviz'));

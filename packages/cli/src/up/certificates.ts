@@ -1,4 +1,4 @@
-/** Creates the certificates for `polder up --tls`, new ones at each start. */
+/** Creates the certificates for `polder up --tls`. They are regenerated at each start. */
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { writeAtomically } from '../cluster/cluster-file.ts';

@@ -2,8 +2,8 @@ import { connect, createServer, type Server } from 'node:net';
 import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
 
 /**
- * Below the ephemeral port range of Linux and macOS, where an outgoing connection could take a port before its member
- * listens.
+ * The range to pick ports from. It lies below the ephemeral ranges of Linux and macOS, in which an outgoing connection
+ * could take a port before the member listens on it.
  */
 const LOWEST_PORT = 15_000;
 const HIGHEST_PORT = 32_000;
@@ -24,7 +24,10 @@ export async function findFreePorts(count: number): Promise<number[]> {
   return [...servers.keys()];
 }
 
-/** Whether nothing listens on these ports. On macOS a bind to loopback succeeds beside a wildcard listener, so this also connects. */
+/**
+ * Whether nothing listens on these ports. Also tries to connect, because on macOS a loopback bind succeeds even if the
+ * port has a wildcard listener.
+ */
 export async function areFree(ports: readonly number[]): Promise<boolean> {
   for (const port of ports) {
     const server = await bindPort(port).catch(() => null);

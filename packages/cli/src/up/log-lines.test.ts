@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { formatLogTail } from './log-lines.ts';
 
-test('shows the messages of a log, and lines that are not JSON as they are', () => {
+test('extracts the messages from a JSON log, and passes other lines through unchanged', () => {
   const log = [
     JSON.stringify({ level: 30, time: 1, msg: 'starting' }),
     JSON.stringify({ level: 50, time: 2, msg: 'cannot start', err: { code: 'InUse', message: 'the port is taken' } }),

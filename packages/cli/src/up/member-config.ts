@@ -29,8 +29,8 @@ export function configPath(directory: string, name: string): string {
 }
 
 /**
- * Writes the file of a member that exists when `polder up` starts. The initial members, and whether this member joined
- * later, stay as first written; only the settings of this start change. Returns a function that restores the previous
+ * Writes the configuration of a member that exists when `polder up` starts. Only per-start settings are overwritten:
+ * the initial member list and the `join` flag keep their original values. Returns a function that restores the previous
  * file, if there was one.
  */
 export function writeFounderConfig(
@@ -43,7 +43,8 @@ export function writeFounderConfig(
   const dataDirectory = join(directory, member.name);
   const defaultConfig = { name: member.name, cluster, members: members.map(toAddresses), dataDirectory };
   const config = { ...(previous ?? defaultConfig), ...buildStartFields(settings, member.name, previous) };
-  // If the only initial member lost its directory after the cluster had grown, it would bootstrap a second cluster.
+  // With auto-replace, list all current members. Otherwise a sole initial member that lost its directory after the
+  // cluster had grown would bootstrap a second cluster.
   const isListedAlone = 'members' in config && Array.isArray(config.members) && config.members.length === 1;
   writeConfig(
     directory,
@@ -68,7 +69,7 @@ export function writeJoinerConfig(
   const { name, id } = member;
   const dataDirectory = join(directory, `${name}-${id}`);
   const allAddresses = [...members.filter((other) => other.id !== id), member].map(toAddresses);
-  // The first start chose the protocol. PBFT needs no entry here, because a PBFT cluster rejects new members.
+  // Inherit the protocol from the first member. PBFT need not be handled, because a PBFT cluster rejects new members.
   const firstMemberConfig: Partial<Settings> = readConfig(directory, members[0]?.name ?? name) ?? {};
   const { consensus: _, ...others } = settings;
   const consensus = CRASH_TOLERANT_PROTOCOLS.find((name) => name === firstMemberConfig.consensus);

@@ -14,8 +14,8 @@ const LOG_TAIL_BYTES = 16_384;
 const PROGRAM = fileURLToPath(new URL('../../bin/polder.js', import.meta.url));
 
 /**
- * Removes POLDER_ variables, so that members read only their configuration files. POLDER_DATA would give all of them
- * the same directory.
+ * Removes POLDER_ variables, so that members read only their configuration files. For example, POLDER_DATA would give
+ * every member the same directory.
  */
 export function memberEnvironment(environment: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   return Object.fromEntries(Object.entries(environment).filter(([name]) => !name.startsWith('POLDER_')));

@@ -7,7 +7,10 @@ export const HOST = '127.0.0.1';
 
 export type Plan = Pick<ClusterFile, 'cluster' | 'members'>;
 
-/** Plans a cluster with a unique name, on consecutive ports from `basePort`. Without one, or with 0, on any free ports. */
+/**
+ * Plans a cluster with a unique name, on consecutive ports from `basePort`. If `basePort` is undefined or 0, any free
+ * ports are used.
+ */
 export async function newPlan(count: number, basePort: number | undefined): Promise<Plan> {
   const ports = await choosePorts(count, basePort);
   const members = Array.from({ length: count }, (_, index) => ({
@@ -24,8 +27,8 @@ export async function newPlan(count: number, basePort: number | undefined): Prom
 
 /**
  * Reserves the default ports until this process ends. Returns false if they are taken. Members bind their ports long
- * after the check, so two clusters that start together would both find them free. The port just below them serves as a
- * lock.
+ * after this check, so two clusters that start together could both find the ports free. To prevent that, the port just
+ * below the range serves as a lock.
  */
 export async function reserveDefaultPorts(members: number): Promise<boolean> {
   const unlock = await lockPort(DEFAULT_BASE_PORT - 1);

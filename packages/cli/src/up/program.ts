@@ -26,9 +26,9 @@ export function addUp(program: Command, terminal: Terminal, setExit: (code: Exit
     )
     .option(
       '--auto-replace',
-      'let members with a damaged log or a lost directory replace themselves; later starts keep it',
+      'let members with a damaged log or a lost directory replace themselves; persists across restarts',
     )
-    .option('--breakable', 'allow the commands that break it, such as fail and partition', false)
+    .option('--breakable', 'allow fault-injection commands, such as fail and partition', false)
     .option('--tls', 'use TLS between members and with clients; creates certificates in the data directory', false)
     .option('--event-log <dir>', 'write an event log for each member, for "polder trace summary <dir>"')
     .option('--strong-prefix <prefix...>', 'accept only strong writes for registers with this key prefix')

@@ -1,4 +1,7 @@
-/** Creates the keys with which the members of a PBFT cluster sign. A cluster keeps them, because old messages must stay valid. */
+/**
+ * Creates the signing keys of a PBFT cluster's members. The keys persist across restarts, because old signatures must
+ * stay valid.
+ */
 import { generateKeyPairSync } from 'node:crypto';
 import { existsSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';

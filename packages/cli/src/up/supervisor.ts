@@ -96,7 +96,7 @@ export class Supervisor {
     return new MemberProcess(name, configPath(this.directory, name), logPath, onExit);
   }
 
-  /** Writes the files and starts every member. Continues the cluster that the directory contains, if any. */
+  /** Writes the files and starts every member. Restarts the cluster that the directory contains, if any. */
   static async start(options: UpOptions): Promise<Supervisor> {
     const directory = prepareDirectory(options.data);
     const plan = await planCluster(directory, options);
@@ -128,8 +128,8 @@ export class Supervisor {
   }
 
   /**
-   * Waits until every member responds and knows a leader, or waits to be added. If a member exits first, throws with
-   * the tail of its log.
+   * Waits until every member responds and either knows a leader or is waiting to be added. If a member exits first,
+   * throws with the tail of its log.
    */
   async waitUntilReady(): Promise<void> {
     const deadline = performance.now() + READY_TIMEOUT_MS;
@@ -154,7 +154,8 @@ export class Supervisor {
   }
 
   /**
-   * Probes the members' ports one at a time before it loads the HTTP client, to leave the CPU to the starting members.
+   * Probes the members' ports one at a time before loading the HTTP client, so as not to compete with the starting
+   * members for CPU.
    */
   async #isReady(): Promise<boolean> {
     for (const { entry } of this.#members) if (!(await isListening(entry.clientHost, entry.clientPort))) return false;
@@ -180,8 +181,8 @@ export class Supervisor {
   }
 
   /**
-   * Restores the previous configuration, so that later starts do not inherit the protocol or buckets that made this one
-   * fail.
+   * Restores the previous configuration, so that later starts do not inherit the protocol or buckets that made this
+   * start fail. Returns the error to throw.
    */
   #rejectSettings(text: string): CommandError {
     for (const restore of this.#restoreConfigs) restore();

@@ -64,7 +64,7 @@ test('polder up starts a cluster that keeps a write when a member is killed, and
   expect(await exit).toEqual([0, null]);
 });
 
-test('polder up --auto-replace brings back members that are wiped while they run or while it is stopped', async () => {
+test('polder up --auto-replace restores members that are wiped, whether running or stopped', async () => {
   const directory = temporaryDirectory();
   const data = join(directory, 'data');
   const environment = { XDG_STATE_HOME: directory, POLDER_DATA: data };

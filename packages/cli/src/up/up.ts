@@ -36,7 +36,7 @@ export async function up(options: UpCommand, terminal: Terminal): Promise<ExitCo
   };
   try {
     const done = work();
-    // After a signal, this may still reject merely because the members stop.
+    // Ignore a late rejection: after a signal, `work` may fail merely because the members are stopping.
     done.catch(() => undefined);
     const code = await Promise.race([done, interrupted]);
     if (code !== 'stay') return code;
@@ -56,7 +56,7 @@ async function openPage(directory: string): Promise<PageServer | null> {
     import('../lab/page-server.ts'),
     import('../cluster/locate.ts'),
   ]);
-  // The page is optional: the cluster also works if it is not built.
+  // The cluster works without the page, which may not have been built.
   return servePage(undefined, { live: new LiveView(() => locate({ data: directory })) }).catch(() => null);
 }
 

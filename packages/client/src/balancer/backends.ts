@@ -34,7 +34,7 @@ export class Backends {
     this.#picker = new Picker(platform);
     this.#platform = platform;
     this.#options = options;
-    // Avoids an unhandled rejection if nothing is waiting when it fails.
+    // Avoids an unhandled rejection if the source fails while nobody is awaiting the first list.
     this.#firstList.promise.catch(() => {});
     if (isAsyncIterable(source)) void this.#follow(source);
     else this.set(source);
@@ -76,7 +76,7 @@ export class Backends {
     return () => this.#listeners.delete(listener);
   }
 
-  /** Resolves when the first list of backends is known. Requests made before that wait for it. */
+  /** Resolves when the first list of backends is known. Earlier requests wait until then. */
   async ready(signal?: AbortSignal | null): Promise<void> {
     if (this.#addresses !== null) return;
     signal?.throwIfAborted();
@@ -154,6 +154,6 @@ function noListError(): ClientError {
   return new ClientError(
     'NoAnswer',
     'notApplied',
-    'There was no list of services within 5 s, so the call was not sent.',
+    'No list of services arrived within 5 s, so the call was not sent.',
   );
 }

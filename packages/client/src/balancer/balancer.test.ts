@@ -121,7 +121,7 @@ describe('fetch', () => {
   });
 
   test.each([
-    ['an answer that does not prove it had no effect', status(503)],
+    ['a response that leaves the outcome unknown', status(503)],
     ['a lost connection', dropConnection],
   ])('does not retry a POST after %s, unless the caller allows it', async (_, respond) => {
     const backends = await Promise.all([startBackend(respond), startBackend(respond), startBackend(respond)]);
@@ -133,7 +133,7 @@ describe('fetch', () => {
   });
 
   test.each([
-    ['was refused', async () => (await startBackend(status(429))).address],
+    ['was rejected', async () => (await startBackend(status(429))).address],
     ['was never sent', closedAddress],
   ])('retries a POST that %s', async (_, startBadBackend) => {
     const good = await startBackend();

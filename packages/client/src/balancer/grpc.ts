@@ -34,7 +34,7 @@ const RETRY_POLICY = {
   retryableStatusCodes: [Status.UNAVAILABLE],
 };
 
-/** No retries while more than about a sixth of the calls fail, because they would make an outage worse. */
+/** Disables retries while more than about a sixth of the calls fail, because retries would make an outage worse. */
 const THROTTLING = { maxTokens: 10, tokenRatio: 0.2 };
 
 /** The registered targets, by their path. */
@@ -128,7 +128,7 @@ class Attempts extends experimental.BaseFilter {
   #current: Picked | null = null;
 
   begin(picked: Picked): void {
-    // The previous pick was never used, because its connection was lost at that moment.
+    // If the previous pick is still open, it was never used, because its connection was lost just after it was picked.
     this.#current?.end('ignored');
     this.#current = picked;
   }

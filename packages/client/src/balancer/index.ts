@@ -12,7 +12,7 @@ export type { BalancedInit } from './balanced-fetch.ts';
 export type { BackendStatus, CallResult, Picked } from './picker.ts';
 
 export interface BalancerOptions extends BackendOptions {
-  /** Timeout for the response headers of each attempt. Default: that of `fetch` itself, 5 minutes in Node. */
+  /** Timeout for the response headers of each attempt. Default: the timeout of `fetch`, 5 minutes in Node. */
   readonly timeout?: Duration | undefined;
   /** Sends the requests. Default: the global `fetch`. */
   readonly fetch?: typeof fetch | undefined;
@@ -26,7 +26,7 @@ export interface BalancerOptions extends BackendOptions {
 export class Balancer extends Backends implements Disposable {
   /**
    * Works like the global `fetch`, with the chosen backend as the URL's host. A failed request is retried on up to two
-   * other backends, if it certainly had no effect or is idempotent, and if its body is not a stream.
+   * other backends if it is idempotent or definitely had no effect. Requests with a streaming body are never retried.
    */
   readonly fetch: (input: string | URL | Request, init?: BalancedInit) => Promise<Response>;
 

@@ -4,7 +4,7 @@ import { type Picked, Picker } from './picker.ts';
 
 const seed = Number(process.env['SEED'] ?? 1);
 afterEach(({ task }) => {
-  if (task.result?.state === 'fail') console.error(`Repeat with SEED=${seed}`);
+  if (task.result?.state === 'fail') console.error(`Reproduce with SEED=${seed}`);
 });
 
 const addresses = (count: number) => Array.from({ length: count }, (_, index) => `b${index}`);
@@ -117,7 +117,8 @@ test('at most a third of the backends are ejected at any time', () => {
     if (randomBelow(500) === 0) choice.set(addresses(1 + randomBelow(30)));
     const picked = choice.pick();
     if (picked !== null) inFlight.push(picked);
-    // Only the first half of the backends fails, most of the time, so that they count as outliers.
+    // Calls to the first half of the backends usually fail, and the rest succeed, so that the failing backends count as
+    // outliers.
     const ended = inFlight.splice(randomBelow(inFlight.length), 1)[0];
     ended?.end(Number(ended.address.slice(1)) < 15 && randomBelow(10) > 0 ? 'failed' : 'succeeded');
     platform.advanceSynchronously(randomBelow(20));

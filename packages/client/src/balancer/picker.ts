@@ -85,7 +85,6 @@ class Backend {
   calls = 0;
   /** Sum of the times at which the calls in progress started. */
   startTimesSumMs = 0;
-  /** Failures since the last success. */
   failures = 0;
   ejections = 0;
   ejectedAtMs = -Infinity;
@@ -129,7 +128,10 @@ export class Picker {
     this.#platform = platform;
   }
 
-  /** Replaces the list. Backends that stay keep their statistics; new ones start slowly, except in the first list. */
+  /**
+   * Replaces the list. Existing backends keep their statistics. New backends go through slow start, unless this is the
+   * first list.
+   */
   set(addresses: Iterable<string>): void {
     const now = this.#platform.now();
     const existing = new Map(this.#backends.map((backend) => [backend.address, backend]));

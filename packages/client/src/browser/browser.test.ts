@@ -53,7 +53,7 @@ it('executes transactions with txn and with transact', async () => {
   expect(await add()).toEqual(['4']);
 });
 
-it('keeps the results of value and follow up to date', async () => {
+it('keeps the results of value() and follow() up to date', async () => {
   const parse = (json: unknown) => Number(json);
   await using limit = await store.value('limit', { parse, initial: 5 });
   expect(limit.value).toBe(5);

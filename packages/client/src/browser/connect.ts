@@ -48,7 +48,7 @@ class BrowserTransport extends RemoteTransport {
 
   /** Browsers throttle or freeze the timers of background pages, so keep-alives would be late. */
   async lease(): Promise<never> {
-    throw misused('A web page cannot keep a lease, because browsers suspend background pages. Use it on a server.');
+    throw misused('A web page cannot keep a lease alive, because browsers suspend background pages. Use a server.');
   }
 
   async *#limitWatches(changes: AsyncIterable<Change>): AsyncGenerator<Change, void, void> {

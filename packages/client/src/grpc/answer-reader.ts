@@ -1,13 +1,13 @@
 import { startDecoding } from './early-pairs.ts';
 import { COMPRESSED, HEADER_BYTES, messageLength, refuseCompressed } from './frame.ts';
 
-/** Responses may be larger than requests: etcd does not limit the size of a range either. */
+/** The limit is much higher than for requests, because etcd does not limit the size of a range response. */
 const MAX_RESPONSE_BYTES = 512 * 1024 * 1024;
 const NO_BYTES = new Uint8Array(0);
 
 /**
  * Collects the message of a unary response. Unlike `FrameReader`, it trusts the server and allocates the announced size
- * up front. So a large response is copied once, and its key-value pairs are decoded as it arrives.
+ * up front, so a large response is copied only once. Key-value pairs are decoded while the response is still arriving.
  */
 export class AnswerReader {
   readonly #hasPairs: boolean;

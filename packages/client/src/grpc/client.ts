@@ -26,7 +26,8 @@ const CONNECTION_WINDOW_BYTES = 16 * 1024 * 1024;
  */
 const BYTES_PER_TICK = 128 * 1024;
 /**
- * The session's memory limit, in megabytes. By default, node:http2 rejects responses while 10 MB of others are unread.
+ * The session's memory limit, in megabytes. By default, node:http2 rejects new responses once 10 MB of earlier
+ * responses are unread.
  */
 const MAX_SESSION_MEMORY = 2 ** 32 - 1;
 
@@ -51,9 +52,9 @@ export interface ClientCredentials {
 }
 
 /**
- * Makes gRPC calls over one HTTP/2 connection. It does not reconnect; its owner decides that. While calls wait, it
- * pings the server every 6 s, or less often if the server has asked for that. Without a response within 3 s, the
- * connection is closed and the calls fail.
+ * Makes gRPC calls over one HTTP/2 connection. Reconnecting is up to the owner. While calls are in flight, the client
+ * pings the server every 6 s, or less often if the server has complained of too many pings. If nothing arrives within 3
+ * s of a ping, the connection is closed and the calls fail.
  */
 export class GrpcClient {
   readonly #session: ClientHttp2Session;
@@ -228,7 +229,8 @@ export class GrpcClient {
       try {
         reader.push(chunk);
       } catch (cause) {
-        // The reader's status code would suggest that the request was rejected, but it was executed.
+        // Report INTERNAL. The reader's own status code would suggest that the request was rejected, although it was
+        // executed.
         cancel(new GrpcError(GrpcCode.internal, 'the response is malformed or too large', { cause }));
       }
       tickBytes += chunk.length;
@@ -280,7 +282,7 @@ function dial(host: string, port: number, tls: ClientCredentials | undefined): S
 }
 
 function refusedStreamError(): GrpcError {
-  return new GrpcError(GrpcCode.unavailable, 'the server is closing, and did nothing', { neverSent: true });
+  return new GrpcError(GrpcCode.unavailable, 'the server is closing and did not process the request', { neverSent: true });
 }
 
 function toResponseOrError(status: IncomingHttpHeaders | null, response: Uint8Array | null): Uint8Array | GrpcError {

@@ -62,8 +62,8 @@ export function startDecoding(message: Uint8Array): (receivedBytes: number) => v
 }
 
 /**
- * Returns null if the message was not decoded early. Only the first call gets the pairs, because the caller may mutate
- * them.
+ * Completes the incremental decoding of a message, or returns null if none of it was decoded early. Only the first call
+ * gets the decoded pairs, because the caller may mutate them.
  */
 export function takeDecoded(
   message: BinaryReader | Uint8Array,

@@ -1,6 +1,6 @@
 /**
- * Decodes the responses that can hold many key-value pairs, with `decodePair` for the pairs. Each decoder knows only the
- * usual fields. If it meets another one, the generated decoder decodes the whole message.
+ * Decodes the responses that can hold many key-value pairs, using `decodePair` for the pairs. Each decoder handles only
+ * the common fields. On any other field, it falls back to the generated decoder for the whole message.
  */
 import { BinaryReader } from '@bufbuild/protobuf/wire';
 import {

@@ -46,7 +46,7 @@ test.each([
   ['announces 4 GiB', Uint8Array.of(0, 255, 255, 255, 255)],
   ['is cut short', Uint8Array.of(0, 0, 0, 0, 2, 7)],
   ['is missing', NONE],
-])('a response that %s fails with INTERNAL, so the call is not mistaken for rejected', async (_, body) => {
+])('a response that %s fails with INTERNAL, so that the call does not look rejected', async (_, body) => {
   respondWith(body, { 'grpc-status': '0' });
   await expect(client.call('/a/b', NONE, LIMITS)).rejects.toMatchObject({ code: GrpcCode.internal, neverSent: false });
 });

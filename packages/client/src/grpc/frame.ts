@@ -68,9 +68,7 @@ export class FrameReader {
       throw new GrpcError(GrpcCode.internal, 'grpc: the stream ends in the middle of a message');
   }
 
-  /**
-   * Joins chunks only when they hold the next header or message, so that a message in many chunks takes linear time.
-   */
+  /** Joins the chunks only once they hold a complete header or message, so that reassembly takes linear time. */
   #join(): Uint8Array {
     const first = this.#chunks[0] as Uint8Array;
     if (this.#chunks.length === 1) return first;

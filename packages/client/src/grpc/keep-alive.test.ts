@@ -98,7 +98,7 @@ test('a client pings a server half as often after each connection that had too m
     }
     await Promise.all(closed);
   }
-  const later = 'from now on they come every 24 s';
+  const later = 'now pinging every 24 s';
   expect(reasons).toEqual([expect.stringContaining('every 12 s'), ...[0, 1].map(() => expect.stringContaining(later))]);
   expect(clientTiming(`127.0.0.1:${port}`).everyMs).toBe(24_000);
   expect(clientTiming('127.0.0.1:1').everyMs, 'other servers').toBe(6_000);

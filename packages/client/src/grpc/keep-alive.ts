@@ -30,10 +30,11 @@ export function clientTiming(server: string): KeepAliveTiming {
  * proposal A8). Returns the error for the calls that were in flight.
  */
 export function onTooManyPings(server: string, { everyMs }: KeepAliveTiming): GrpcError {
-  // Several connections may have pinged too often at the same time.
+  // Double this connection's interval, not the stored one, so that several connections closed together double it only
+  // once.
   const nextMs = Math.max(slowedIntervals.get(server) ?? 0, Math.min(2 * everyMs, MAX_INTERVAL_MS));
   slowedIntervals.set(server, nextMs);
-  const text = `the server accepts no pings every ${everyMs / 1_000} s and closed the connection: from now on they come every ${nextMs / 1_000} s`;
+  const text = `the server rejected a ping interval of ${everyMs / 1_000} s and closed the connection: now pinging every ${nextMs / 1_000} s`;
   return new GrpcError(GrpcCode.unavailable, text);
 }
 
@@ -61,6 +62,7 @@ export class KeepAlive {
     session.once('close', () => this.#stop());
   }
 
+  /** The number of unreleased holds. */
   get holders(): number {
     return this.#holders;
   }

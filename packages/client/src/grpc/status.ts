@@ -18,7 +18,7 @@ export const GrpcCode = {
   unauthenticated: 16,
 } as const;
 
-/** A message with more information about an error than its code and message. */
+/** A protobuf message with structured details about an error. */
 export interface GrpcDetail {
   /** Message type, such as `polder.registers.v1.Failure`. */
   readonly type: string;
@@ -36,7 +36,7 @@ interface GrpcErrorOptions {
 export class GrpcError extends Error {
   override readonly name = 'GrpcError';
   readonly code: number;
-  /** True only if the request was certainly never sent or never read. Only then did it certainly have no effect. */
+  /** True only if the server definitely never processed the request, which therefore had no effect. */
   readonly neverSent: boolean;
   /** The server closed a TLS connection without an alert: it may have rejected the client's certificate, or stopped. */
   readonly mayBeUntrusted: boolean;

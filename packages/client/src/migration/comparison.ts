@@ -13,9 +13,9 @@ export interface KeyChange {
 }
 
 export class Comparison {
-  /** Keys of the source without a lease. */
+  /** The number of source keys without a lease. */
   keys = 0;
-  /** Keys of the source with a lease, which are not copied. */
+  /** The number of source keys with a lease, which are not copied. */
   leased = 0;
   differences = 0;
   readonly #source: Cursor;

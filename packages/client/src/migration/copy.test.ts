@@ -30,7 +30,7 @@ beforeEach(() => {
 });
 afterEach(({ task }) => {
   clock.stop();
-  if (task.result?.state === 'fail') console.error(`Repeat with SEED=${seed}`);
+  if (task.result?.state === 'fail') console.error(`Reproduce with SEED=${seed}`);
 });
 
 const randomInt = (limit: number): number => Math.floor(clock.random() * limit);

@@ -20,7 +20,7 @@ export interface CopyOptions {
   readonly until?: AbortSignal | undefined;
   /** Interrupts the copy. A later call continues it. */
   readonly signal?: AbortSignal | undefined;
-  /** Whether the target may already have keys. They are deleted unless the source has them too. Default: false. */
+  /** Whether the target may be non-empty. Keys that exist only in the target are deleted. Default: false. */
   readonly replace?: boolean | undefined;
   /** Whether to raise the target's revision above the source's, so that fencing tokens keep growing. Default: true. */
   readonly raiseRevision?: boolean | undefined;
@@ -41,6 +41,7 @@ export interface CopyProgress {
   readonly revision: number;
 }
 
+/** The result of a completed copy. */
 export interface Copied {
   readonly keys: number;
   /** Keys that were not copied because they have a lease. Their owners create them again. */
@@ -115,7 +116,10 @@ class Copy {
     throw new ClientError('Conflict', 'notApplied', `${text} Stop all programs that write to it, and copy again.`);
   }
 
-  /** Writes the differences. If there are none, both stores are equal, and no earlier write can change that. */
+  /**
+   * Compares the stores and writes the differences. If there are none, the stores are equal, and fencing ensures that
+   * no delayed write can change that.
+   */
   async #compare(): Promise<Comparison> {
     await this.#target.fenceEarlierWrites();
     const comparison = new Comparison(this.#context, this.#source, this.#target.store);
@@ -153,7 +157,7 @@ class Copy {
   async #finish(comparison: Comparison, revisionBeforeComparison: number): Promise<Copied> {
     const { keys, leased } = comparison;
     const { source: digest, target } = comparison.digests();
-    if (digest !== target) throw new Error('The digests differ, although no key does.');
+    if (digest !== target) throw new Error('The digests differ, although all keys match.');
     const sourceRevision = await this.#sourceRevision();
     await this.#raise(sourceRevision);
     const targetRevision = await this.#target.release();

@@ -4,7 +4,10 @@ import { type CallContext, retryTransient } from './retry.ts';
 /** Desired size of a page. */
 const PAGE_BYTES = 1_000_000;
 const FIRST_PAGE = 10;
-/** Caps a page, because large entries may follow small ones. A value may have 1.5 MB, and a response 512 MB. */
+/**
+ * Limits the entries per page, because large entries may follow small ones. A value can be up to 1.5 MB, and a response
+ * up to 512 MB.
+ */
 const MAX_PAGE = 250;
 
 /** Reads all entries of a store in key order. Each page is read at the store's latest revision. */
@@ -57,7 +60,7 @@ export class Cursor {
   #read(from: Uint8Array): Promise<RangeResult> {
     const options = { limit: this.#limit, signal: this.#context.signal };
     const page = retryTransient(this.#context, () => this.#store.range({ from }, options));
-    // Avoid an unhandled rejection if the page is never used. Otherwise `fill` throws the error.
+    // Avoid an unhandled rejection if the page is never used. If it is used, `fill` throws the error.
     page.catch(() => undefined);
     return page;
   }

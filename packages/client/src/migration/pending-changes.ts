@@ -15,7 +15,7 @@ export class PendingChanges {
   #revision = 0;
   #isEnded = false;
 
-  /** Reads until the watch ends. Resolves with its error or null. */
+  /** Reads until the watch ends. Resolves with the watch's error, or null if there was none. */
   async read(watch: AsyncIterable<Change>): Promise<Error | null> {
     try {
       for await (const change of watch) {

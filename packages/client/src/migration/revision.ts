@@ -21,7 +21,10 @@ export function checkRevisionGap(destinationRevision: number, sourceRevision: nu
   );
 }
 
-/** Calls `write` until the revision is at least the wanted one. `write` makes one transaction and resolves with its revision. */
+/**
+ * Calls `write` until the revision reaches `targetRevision`. `write` commits one transaction and resolves with its
+ * revision.
+ */
 export async function raiseRevision(
   current: number,
   targetRevision: number,
@@ -36,6 +39,6 @@ export async function raiseRevision(
       onProgress(reached);
     }
   };
-  // Concurrent writes may overshoot the wanted revision, which is harmless.
+  // Concurrent writes may overshoot the target revision, which is harmless.
   await Promise.all(Array.from({ length: Math.min(targetRevision - current, MAX_IN_FLIGHT) }, writeLoop));
 }

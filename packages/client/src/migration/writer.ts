@@ -7,7 +7,10 @@ const BATCH_KEYS = 100;
 const BATCH_BYTES = 1_000_000;
 const MAX_IN_FLIGHT = 8;
 
-/** Writes changes of different keys, several transactions at a time. */
+/**
+ * Writes changes in batches, with several transactions in flight. All changes between two flushes must be to distinct
+ * keys.
+ */
 export class Writer {
   /** Number of changes that the store has acknowledged. */
   written = 0;

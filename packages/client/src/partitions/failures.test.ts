@@ -40,7 +40,7 @@ async function listKeys(store: Store, prefix = ''): Promise<string[]> {
 }
 
 describe('a lease on several clusters', () => {
-  test('is granted once per cluster, also for concurrent writes', async () => {
+  test('is granted once per cluster, even for concurrent writes', async () => {
     const { store } = await twoClusters();
     const lease = await store.lease({ ttl: '10s' });
     await Promise.all([1, 2, 3].map((index) => store.put(`${A}/${index}`, '', { lease })));

@@ -3,12 +3,14 @@ import { WakeUpSignal } from '../recipes/shared/wake-up-signal.ts';
 
 interface Pending<T> {
   readonly source: number;
+  /** Returns the result of the read, or throws its error. */
   readonly next: () => IteratorResult<T, void>;
 }
 
 /**
- * Yields values as they arrive, each with the index of its source. It applies backpressure: a source is not read again
- * until its last value is consumed. `isContinued` says that the source's next value must follow this one directly.
+ * Yields values as they arrive, each with the index of its source. Applies backpressure: a source is not read again
+ * until its last value is consumed. If `isContinued` returns true for a value, the next value comes from the same
+ * source.
  */
 export async function* mergeStreams<T>(
   sources: readonly AsyncIterable<T>[],

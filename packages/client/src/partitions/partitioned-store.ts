@@ -196,7 +196,7 @@ export class PartitionedStore implements Omit<Store, RoutedRecipe> {
         for await (const _ of first.watch(PARTITION_KEY, { from, signal, isBackground: true }))
           return this.#onRepartition();
       } catch {
-        // After a compaction, the watch cannot tell whether there was a change.
+        // The watch failed, for example after a compaction, so read the key to find out whether it has changed.
       }
       try {
         const { entry, revision } = await first.get(PARTITION_KEY, { signal });
@@ -210,7 +210,7 @@ export class PartitionedStore implements Omit<Store, RoutedRecipe> {
 
   #onRepartition(): void {
     const text =
-      'Clusters were added, so keys are on other clusters than before. Open the partitioned store again, with all clusters.';
+      'Clusters were added, so keys have moved. Open the partitioned store again, with all clusters.';
     this.#ended.abort(new ClientError('Reset', 'notApplied', text));
   }
 }

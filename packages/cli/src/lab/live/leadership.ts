@@ -19,7 +19,8 @@ export class Leadership {
     const isContiguous = last !== undefined && atMs - last.toMs <= MAX_GAP_MS;
     // A term has only one leader, so the same leader and term imply no change during a gap in the observations.
     const isSame = last?.leader === leader && (leader === '' ? isContiguous : last.term === term);
-    // The previous leader may have led until now, but not longer.
+    // Extend the last period up to now. If the leader has changed, now is the latest time at which that period can have
+    // ended.
     if (last !== undefined && (isSame || isContiguous))
       this.#periods[this.#periods.length - 1] = { ...last, toMs: atMs };
     if (!isSame) this.#periods.push({ fromMs: atMs, toMs: atMs, leader, term });

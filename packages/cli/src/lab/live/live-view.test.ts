@@ -159,7 +159,7 @@ test.each([
   expect((await fetch(page.url + path, { method, body, headers: PAGE_HEADERS })).status).toBe(status);
 });
 
-test('cannot stop members that "polder up" has not started', async () => {
+test('cannot stop members that were not started by "polder up"', async () => {
   const body = JSON.stringify({ type: 'stop', member: 'm1' });
   const response = await fetch(`${page.url}live/act`, { method: 'POST', body, headers: PAGE_HEADERS });
   expect(response.status).toBe(409);
@@ -182,7 +182,7 @@ test('with authentication on, shows each visitor only what that user may read', 
   await call('role/grant', { name: 'ann', perm });
   const before = get('live/state').then((response) => response.text());
   await call('enable', {});
-  // A stream that was opened without a login ends.
+  // Enabling authentication ends the stream that was opened without a login.
   await before;
   for (const path of ['live/state', 'live/keys', 'live/leases', `live/key?key=${toBase64Url('shop/z')}`]) {
     expect((await get(path)).status, path).toBe(401);

@@ -18,8 +18,8 @@ const MAX_STREAMS = 32;
 const MAX_QUERIES = 8;
 const MAX_ACTION_BYTES = 65_536;
 /**
- * Streams are closed after this time, and the page reconnects with its login. So a revoked login stops working, and
- * none has to be stored.
+ * Streams are closed after this time, and the page reconnects with its credentials. Revoked credentials therefore stop
+ * working, without the server having to store them.
  */
 const STREAM_LIFETIME_MS = 300_000;
 
@@ -67,7 +67,7 @@ export class LiveView {
     try {
       const url = new URL(request.url ?? '/', 'http://localhost');
       if (!this.#isValidSecret(request.headers[PAGE_HEADER]))
-        throw new LiveError(403, 'Open this page by the address that the command printed.');
+        throw new LiveError(403, 'Open this page at the address that the command printed.');
       const method = url.pathname === '/live/act' ? 'POST' : 'GET';
       if (request.method !== method) throw new LiveError(405, `Use ${method}.`);
       const located = this.#locateCluster();
@@ -116,7 +116,7 @@ export class LiveView {
 
   /** Sends the state about once a second, as server-sent events. */
   async #stream(visitor: Visitor, response: ServerResponse, headers: Readonly<Record<string, string>>): Promise<void> {
-    if (this.#streams.size >= MAX_STREAMS) throw new LiveError(503, 'Too many pages watch this cluster. Close some.');
+    if (this.#streams.size >= MAX_STREAMS) throw new LiveError(503, 'Too many pages are watching this cluster. Close some of them.');
     this.#streams.add(response);
     response.once('close', () => this.#streams.delete(response));
     try {
@@ -128,7 +128,7 @@ export class LiveView {
     if (response.destroyed) return;
     response.writeHead(200, { ...headers, 'content-type': 'text/event-stream', 'cache-control': 'no-store' });
     response.flushHeaders();
-    // The closures must not capture the visitor, whose password would stay in memory as long as the stream.
+    // The closures must not capture the visitor, or its password would stay in memory for the lifetime of the stream.
     const { isAnonymous } = visitor;
     const stop = this.#watch.watch({
       // Each state is complete, so under backpressure states are dropped instead of buffered.
@@ -169,7 +169,7 @@ function describeError(error: unknown): string {
   if (!(error instanceof ClientError)) return messageOf(error);
   switch (error.code) {
     case 'PermissionDenied':
-      return 'This user may not read these keys. Enter a prefix that it may read.';
+      return 'This user may not read these keys. Enter a prefix that the user has access to.';
     case 'Unauthenticated':
       return 'The user or the password is wrong.';
     case 'NoAnswer':

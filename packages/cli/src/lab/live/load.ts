@@ -15,7 +15,7 @@ export interface Counters {
   readonly atMs: number;
   readonly writes: Histogram;
   readonly reads: Histogram;
-  /** The name that other members use for this one in `roundTrips`. */
+  /** This member's ID, which is its key in the `roundTrips` of other members. */
   readonly id: string;
   readonly roundTrips: ReadonlyMap<string, Histogram>;
 }

@@ -52,8 +52,8 @@ export function observe(
 }
 
 /**
- * Returns the leader that a quorum of voters follows, or null. A leader that is too busy to respond to this server thus
- * still counts.
+ * Returns the leader that a quorum of voters follows, or null. This also finds a leader that is too busy to respond to
+ * this server.
  */
 export function findLeader(
   members: readonly LiveMember[],

@@ -1,4 +1,4 @@
-/** The login of one request. It is forwarded to the members, which authorize it, and is never stored. */
+/** The credentials of one request. They are forwarded to the members for verification and are never stored. */
 import type { IncomingMessage } from 'node:http';
 import type { User } from '@polder/client';
 import { EtcdClient } from '@polder/client/etcd';
@@ -38,7 +38,8 @@ export class Visitor {
     // Password checks are serialized, and slow on a busy machine.
     const signal = AbortSignal.timeout(this.isAnonymous ? STATUS_TIMEOUT_MS : LOGIN_TIMEOUT_MS);
     const checks = this.#members.map(({ url }) => isAuthorized(this.memberClient(url), signal));
-    // The first response decides. If no member responds, the page only shows that, which needs no login.
+    // The first response decides. If no member responds, let the visitor in: the page then shows only that the members
+    // are down.
     if (await Promise.any(checks).catch(() => true)) return;
     throw new LiveError(
       401,
@@ -70,12 +71,12 @@ function parseAuthorization(authorization: string | undefined): User | undefined
 }
 
 /**
- * Whether the user of `member` may use the cluster at all, which listing the members reveals. Throws if there is no
- * response.
+ * Checks whether the user of `member` has any access to the cluster, by trying to list the members. Throws if there is
+ * no response.
  */
 export async function isAuthorized(member: PolderMember, signal: AbortSignal): Promise<boolean> {
   const response = await member.fetch('/v3/cluster/member/list', { json: '{}', signal });
   await response.body?.cancel();
-  if (response.status >= 500) throw new LiveError(503, 'The member does not serve now.');
+  if (response.status >= 500) throw new LiveError(503, 'The member is currently unavailable.');
   return response.ok;
 }

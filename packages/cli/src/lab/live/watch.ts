@@ -32,7 +32,7 @@ export class ClusterWatch {
   #located: LocatedCluster | null = null;
   #polling: AbortController | null = null;
   #wake = (): void => undefined;
-  /** Whether the members allow faults. Used only for clusters without a cluster.json. */
+  /** Whether the members allow fault injection. Used only for clusters without a cluster.json. */
   #isBreakable = false;
 
   /** `locateCluster` is called for each round, because members can join and leave. */
@@ -80,7 +80,8 @@ export class ClusterWatch {
   async #pollOnce(round: number): Promise<LiveState> {
     const { located, isRunning } = this.#locate();
     const { local, members } = located;
-    // Not awaited, because a member that hangs would delay all others. The second reading gives the first rates.
+    // Not awaited, because a hung member would delay the whole round. Round 1 also scrapes, because rates need two
+    // readings.
     if (isRunning && (round % ROUNDS_PER_SCRAPE === 0 || round === 1))
       void this.#scrapeMetrics(located).catch(() => undefined);
     const statuses = await Promise.all(

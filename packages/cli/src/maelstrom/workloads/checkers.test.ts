@@ -14,7 +14,7 @@ test('echo: every payload is returned unchanged, in any order of keys', () => {
   expect([result, reasons]).toEqual(['invalid', ['n3 was sent "a" and echoed "b"']]);
 });
 
-test('unique IDs: a repeated compound ID is a duplicate, an ID in a failed response is not', () => {
+test('unique IDs: a repeated compound ID is a duplicate, but unacknowledged requests are ignored', () => {
   const generate = { f: 'generate', value: null };
   const indeterminate = { ...generate, outcome: 'info' as const };
   expect(
@@ -24,7 +24,7 @@ test('unique IDs: a repeated compound ID is a duplicate, an ID in a failed respo
   const { result, reasons } = checkUniqueIds(
     history({ ...generate, result: [1, { a: 2 }] }, { ...generate, result: [1, { a: 2 }], node: 'n2' }),
   );
-  expect([result, reasons]).toEqual(['invalid', ['the id [1,{"a":2}] was given 2 times, by n1, n2']]);
+  expect([result, reasons]).toEqual(['invalid', ['the id [1,{"a":2}] was generated 2 times, by n1, n2']]);
 });
 
 describe('grow-only sets and broadcast', () => {
@@ -37,7 +37,7 @@ describe('grow-only sets and broadcast', () => {
   });
   const check = (...operations: PartialOperation[]) => checkGrowOnlySet(history(...operations), 'add');
 
-  test('an acknowledged element that a final read misses is lost', () => {
+  test('an acknowledged element that is missing from a final read is reported as lost', () => {
     const findings = check(
       add(1),
       add(2),

@@ -40,7 +40,7 @@ export function checkCounter(history: readonly Operation[]): Findings {
   const [min, max] = [Math.min(...sums), Math.max(...sums)];
   const expected = min === max ? `${min}` : `one of the ${sums.size} possible sums from ${min} to ${max}`;
   const violations = wrongReads.map(
-    ({ node, result }) => `${node} reads ${String(result)} in the end; expected ${expected}`,
+    ({ node, result }) => `${node} reads ${String(result)} as the final value; expected ${expected}`,
   );
   const undecidedReasons = finalReads.length === 0 ? ['no final read succeeded, so the final sum is unknown'] : [];
   return toFindings([...new Set(violations)].slice(0, 5), undecidedReasons, {

@@ -21,7 +21,7 @@ function countAnomalies(...operations: PartialOperation[]): Record<string, numbe
   return checkLog(history(...operations)).figures['anomalies'] as Record<string, number>;
 }
 
-test('a log that all clients read in order is valid, also with gaps between offsets', () => {
+test('a log that all clients read in order is valid, even with gaps between offsets', () => {
   const findings = checkLog(
     history(send(1, 0), send(2, 5), poll(0, [[0, 1]]), poll(1, [[5, 2]]), drain([0, 1], [5, 2])),
   );
@@ -74,7 +74,7 @@ test('offsets from two processes may be in any order', () => {
   expect(countAnomalies(send(1, 1), send(2, 0, { process: 1 }), drain([0, 2], [1, 1]))).toEqual({});
 });
 
-test('finds committed offsets without a commit, unless a commit has an unknown outcome', () => {
+test('finds listed offsets that were never committed, unless a commit has an unknown outcome', () => {
   const commit = { f: 'commit', value: null, result: { k: 0 } };
   const assign = { f: 'assign', value: ['k'], result: { k: 1 } };
   const sendAndDrain = [send(1, 0), drain([0, 1])];

@@ -3,7 +3,7 @@ import { type Findings, formatExamples, type Operation, toFindings } from './wor
 
 export type OffsetMessage = [offset: number, message: unknown];
 
-/** A poll, by key: the requested offset and the returned messages. */
+/** The result of one poll: for each key, the requested offset and the returned messages. */
 export interface Batch {
   readonly from: Readonly<Record<string, number>>;
   readonly messages: Readonly<Record<string, readonly OffsetMessage[]>>;
@@ -33,20 +33,20 @@ type Anomaly =
   | 'invented-message'
   | 'invented-commit';
 
-/** The meaning of each anomaly. The names are those of Maelstrom, if it has one. */
+/** The meaning of each anomaly. Maelstrom's names are used where they exist. */
 const MEANING: Readonly<Record<Anomaly, string>> = {
   'inconsistent-offsets': 'one offset held two messages',
   duplicate: 'one message appears at two offsets',
-  'lost-write': 'an offset before others that were polled was never polled',
-  unseen: 'an acknowledged message was never polled, not even in the end from the beginning',
-  'poll-skip': 'a poll began after an offset that exists and that the client had not read',
+  'lost-write': 'an offset was never polled, although later offsets were',
+  unseen: 'an acknowledged message was never polled, not even by the final read of the whole log',
+  'poll-skip': 'the start of a poll skipped an existing offset that the client had not read',
   'int-poll-skip': 'one poll skipped an offset that exists',
   'nonmonotonic-poll': 'a poll began before the offset that was asked for',
   'int-nonmonotonic-poll': 'offsets did not increase within one poll',
   'nonmonotonic-send': "one client's later send got an offset that is not higher",
-  'aborted-read': 'a message was polled whose send had certainly failed',
-  'invented-message': 'a message was polled that nobody sent',
-  'invented-commit': 'a committed offset was listed that nobody had committed',
+  'aborted-read': 'a poll returned a message whose send had definitely failed',
+  'invented-message': 'a poll returned a message that was never sent',
+  'invented-commit': 'an offset was listed as committed but was never committed',
 };
 
 /** Finds the anomalies of append-only logs. Offsets may have gaps, so only offsets that a client saw are known to exist. */

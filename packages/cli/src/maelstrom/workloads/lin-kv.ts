@@ -21,7 +21,10 @@ interface Argument {
   readonly value: unknown;
 }
 
-/** Reads, writes and compare-and-sets on a few keys. New keys replace used ones, because short histories are fast to check. */
+/**
+ * Reads, writes and compare-and-sets on a few keys. Keys are rotated regularly, because short per-key histories are
+ * faster to check.
+ */
 export function linearizableKeyValueWorkload({ stream, keyCount, concurrency }: WorkloadOptions): Workload {
   const slots = Array.from({ length: keyCount ?? Math.max(1, Math.ceil(concurrency / 5)) }, (_, key) => ({
     key,

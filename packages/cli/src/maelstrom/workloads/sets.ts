@@ -65,9 +65,9 @@ interface Element {
 }
 
 /**
- * Checks a grow-only set. An element is known after its acknowledgement, or after a read has returned it. Known elements must
- * be in every final read; otherwise they are lost. An element that other reads miss after it is known is stale, which is
- * allowed, because the set only has to converge.
+ * Checks a grow-only set. An element is known once it has been acknowledged or returned by a read. A known element that
+ * is missing from a final read is lost. If it is missing only from earlier reads, it counts as stale, which is allowed
+ * because the set only has to converge.
  */
 export function checkGrowOnlySet(history: readonly Operation[], addOperation: string): Findings {
   const elements = new Map<unknown, Element>();
@@ -167,7 +167,10 @@ function describeLost(lost: readonly Element[]): string {
 export const TOPOLOGIES = ['line', 'grid', 'tree2', 'tree3', 'tree4', 'total'] as const;
 export type TopologyName = (typeof TOPOLOGIES)[number];
 
-/** The neighbours of each node, which the broadcast workload suggests. The graph is connected and symmetric. */
+/**
+ * Returns each node's neighbours, as the broadcast workload suggests them to the nodes. The graph is connected and
+ * symmetric.
+ */
 export function topology(name: TopologyName, nodes: readonly string[]): Record<string, string[]> {
   const areNeighbours = adjacency(name, nodes.length);
   return Object.fromEntries(

@@ -42,7 +42,7 @@ describe('registers', () => {
     expect(registerAnomalies(committed(['w', 1, 1], ['r', 1, 1], ['w', 1, 2]))).toEqual([]);
   });
 
-  test('finds cycles of reads of any length (G1c)', () => {
+  test('finds write-read cycles of any length (G1c)', () => {
     const [a, b] = [committed(['w', 1, 1], ['r', 2, 2]), committed(['w', 2, 2], ['r', 1, 1])];
     expect(registerAnomalies(a, b)).toEqual(['G1c']);
     const ring = [0, 1, 2, 3].map((key) => committed(['w', key, 9], ['r', (key + 1) % 4, 9]));

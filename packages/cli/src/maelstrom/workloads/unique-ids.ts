@@ -23,7 +23,7 @@ export function checkUniqueIds(history: readonly Operation[]): Findings {
   const duplicated = [...nodesById].filter(([, nodes]) => nodes.length > 1);
   const violations = duplicated
     .slice(0, 3)
-    .map(([id, nodes]) => `the id ${id} was given ${nodes.length} times, by ${[...new Set(nodes)].join(', ')}`);
+    .map(([id, nodes]) => `the id ${id} was generated ${nodes.length} times, by ${[...new Set(nodes)].join(', ')}`);
   const figures = {
     attempted: history.length,
     acknowledged: acknowledged.length,

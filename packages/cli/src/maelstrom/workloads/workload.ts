@@ -3,12 +3,12 @@ import type { SeededStream } from '../../chaos/seeded-stream.ts';
 import { type Body, isObject } from '../protocol.ts';
 import type { TopologyName } from './sets.ts';
 
-/** Sends a request to the client's node. Throws `RpcError`, or `WrongReply` if the response has the wrong type. */
+/** Sends a request to the client's node. Throws `RpcError`, or `InvalidReplyError` for a wrong response type. */
 export type Call = (request: Body) => Promise<Body>;
 
 /** One logical client. Its state is discarded after an operation with an unknown outcome. */
 export interface Session {
-  /** Runs an operation and returns its result. Throws `RpcError` or `WrongReply`. */
+  /** Runs an operation and returns its result. Throws `RpcError` or `InvalidReplyError`. */
   perform(invocation: Invocation): Promise<unknown>;
 }
 
@@ -39,14 +39,16 @@ export interface Workload {
   session(call: Call): Session;
   /** Returns the next operation of a worker (0 to concurrency - 1). */
   next(worker: number): Invocation;
-  /** The final read of each worker after the faults. It is repeated until the check passes or the time limit ends. */
+  /**
+   * The read that each worker performs after the fault phase. It is retried until the check passes or time runs out.
+   */
   readonly final?: Invocation;
   check(history: readonly Operation[]): Findings;
 }
 
 /** The node sent a response that the workload does not allow, which is a failure of the node. */
 export class WrongReply extends Error {
-  override readonly name = 'WrongReply';
+  override readonly name = 'InvalidReplyError';
 }
 
 /** Reads a field of a response, and throws if it has the wrong form. */
@@ -61,7 +63,7 @@ export const isInteger = (value: unknown): value is number => Number.isSafeInteg
 export const isPresent = (value: unknown): value is unknown => value !== undefined;
 export const isRecord = isObject;
 
-/** Returns the verdict: invalid with violations, or else undecided if observations are missing. */
+/** Returns the verdict: invalid if there are violations, unknown if there are undecided reasons, otherwise valid. */
 export function toFindings(
   violations: readonly string[],
   undecidedReasons: readonly string[],
@@ -87,7 +89,7 @@ export interface Percentiles {
   readonly max: number;
 }
 
-/** Computes percentiles by nearest rank, rounded to tenths. Returns null without values. */
+/** Computes percentiles by nearest rank, rounded to tenths. Returns null for an empty list. */
 export function computePercentiles(values: readonly number[]): Percentiles | null {
   const sorted = [...values].sort((a, b) => a - b);
   if (sorted.length === 0) return null;
@@ -105,8 +107,9 @@ export interface Invocation {
 }
 
 /**
- * An operation of a run. `ok` has happened, `fail` has not, and the outcome of `info` is unknown. `invokedAt` and
- * `completedAt` are positions in the history, which define the order. An `info` operation never completes.
+ * An operation in the history. Its outcome is `ok` if it took effect, `fail` if it did not, and `info` if that is
+ * unknown. `invokedAt` and `completedAt` are positions in the history, which define the order. An `info` operation
+ * never completes.
  */
 export interface Operation extends Invocation {
   /** The client's process. It runs one operation at a time, and ends after an unknown outcome. */

@@ -1,4 +1,4 @@
-/** Draws how the messages of one write grow with the cluster, as an SVG without external resources. */
+/** Charts messages per write against cluster size, as an SVG without external resources. */
 import { escapeMarkup } from '@polder/core/clocks';
 import type { Compared } from '@polder/core/simulation';
 

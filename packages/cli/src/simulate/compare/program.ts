@@ -10,8 +10,8 @@ export function addCompare(program: Command, output: Terminal, setExit: (code: E
     .command('compare')
     .description('compare Raft, Multi-Paxos, PBFT and the registers in the simulator')
     .option('--with <file>', 'add your own protocol: a module that exports a `contestant`')
-    .option('--svg <file>', 'write a picture of how the number of messages grows')
-    .option('--markdown', 'print a table for a document')
+    .option('--svg <file>', 'write a chart of messages per write against cluster size')
+    .option('--markdown', 'print a Markdown table')
     .option('--json', 'print JSON')
     .action(async (flags: CompareFlags) => {
       setExit(await interruptible((signal) => compare(flags, output, signal)));

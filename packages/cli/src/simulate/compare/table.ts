@@ -18,11 +18,11 @@ export function formatComparison(results: readonly Compared[], markdown: boolean
     ['one data centre: median, p99', ({ lan }) => `${formatMs(lan.p50Us)}, ${formatMs(lan.p99Us)}`],
     ['regions: median, p99', ({ regions }) => `${formatMs(regions.p50Us)}, ${formatMs(regions.p99Us)}`],
     ...TROUBLES.map((fault): [string, (result: Compared) => string] => [
-      `longest silence when ${fault}`,
-      ({ outagesUs }) => (outagesUs[fault] < OBSERVED_US ? formatMs(outagesUs[fault]) : 'no answer any more'),
+      `longest outage when ${fault}`,
+      ({ outagesUs }) => (outagesUs[fault] < OBSERVED_US ? formatMs(outagesUs[fault]) : 'never recovers'),
     ]),
     [
-      'messages per write, by members',
+      'messages per write, by cluster size',
       ({ growth }) => growth.map(({ members, messages }) => `${members}: ${Math.round(messages)}`).join(', '),
     ],
   ];

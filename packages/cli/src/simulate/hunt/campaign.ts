@@ -75,11 +75,12 @@ export class Campaign {
       msPerSeed = (performance.now() - startedMs) / Math.max(1, report.seeds);
       this.#report = addReports(this.#report, report);
       this.#ledger.finish(chunk.from, report.seeds);
-      // Other threads finish their chunks, so the lowest failing seed is found regardless of the number of threads.
+      // Other threads still finish their chunks, so the lowest failing seed is found regardless of the thread count.
       if (report.violations.length > 0 && !keepGoing) this.#hasFoundViolation = true;
       onChunk(this.progress);
       for (const violation of traceable(report)) await onViolation(violation, thread);
-      // A job returns at each violation, so that a crash in a later seed cannot lose it.
+      // A job returns as soon as it finds a violation, so that a crash in a later seed cannot lose the finding.
+      // Continue with the rest of its chunk.
       const remainder = { from: chunk.from + report.seeds, seeds: chunk.seeds - report.seeds };
       chunk = keepGoing && remainder.seeds > 0 ? remainder : this.#claimChunk(msPerSeed, threadCount);
     }

@@ -70,13 +70,13 @@ export class Findings {
     if (trace === null || (previous !== undefined && previous.violation.seed < seed)) return;
     this.#save(violation, trace);
     this.#savedTraces.set(name, { violation, trace });
-    // Threads find seeds in any order. The files that remain must not depend on that order.
+    // Delete the superseded trace. Threads find seeds in any order, and the final set of files must not depend on it.
     if (previous !== undefined) rmSync(this.tracePath(previous.violation), { force: true });
   }
 
   /**
-   * Shrinks the trace and explains it. If that is interrupted or fails, the result has the smallest trace so far.
-   * Returns null after an interruption before there was a trace, and `gone` if the seed no longer has a violation.
+   * Shrinks the trace and explains it. If that is interrupted or fails, the result holds the smallest trace so far.
+   * Returns null if interrupted before a trace was recorded, and `gone` if the seed no longer shows a violation.
    */
   async explain(violation: FoundViolation, thread: WorkerThread): Promise<WrittenFinding | 'gone' | null> {
     const { terminal } = this.#options;
@@ -132,7 +132,7 @@ export class Findings {
     }
   }
 
-  /** Runs `body` with this thread, or with a new one if it has crashed or hung. */
+  /** Runs `body` on `thread`, or on a new thread if `thread` has crashed or hung. */
   #withThread<T>(thread: WorkerThread, body: (thread: WorkerThread) => Promise<T>): Promise<T> {
     const { signal } = this.#options;
     if (!thread.hasEnded || signal.aborted) return body(thread);
@@ -179,7 +179,8 @@ export function reportPath(traceFile: string): string {
 }
 
 /**
- * Writes the run as an HTML report, with the commands that reproduce it. Returns its path, or null if there is none.
+ * Writes the run as an HTML report that includes the commands to reproduce it. Returns the report's path, or null if no
+ * report could be built.
  */
 export function writePage({ file, report, steps, trace }: WrittenFinding, commands: readonly string[]): string | null {
   if (report === null) return null;

@@ -58,7 +58,7 @@ test('the summary has the result, the speed and the counts', () => {
   expect(formatHuntSummary(createResult({ undecided: 2 }))).toContain('2 histories could not be checked');
 });
 
-test('a missing expected event fails a campaign of 100 seeds, and is only reported in a smaller one (D5)', () => {
+test('a missing expected event fails a campaign of 100 seeds, but only warns in a smaller one (D5)', () => {
   const withMissingEvent = { sometimes: { 'the leader changes': 0, 'a snapshot is installed': 3 } };
   expect(findMissedExpectations({ ...REPORT, ...withMissingEvent })).toEqual(['the leader changes']);
   expect(formatHuntSummary(createResult(withMissingEvent))).toContain(
@@ -71,7 +71,7 @@ test('a missing expected event fails a campaign of 100 seeds, and is only report
   expect(findMissedExpectations(REPORT)).toEqual([]);
 });
 
-test('explains the lowest seed of each violated invariant, in a file named after both', () => {
+test('picks the lowest seed per violated invariant, and names the file after invariant and seed', () => {
   const violations = [violation('Log Matching', 9), violation('Election Safety', 5), violation('Log Matching', 2)];
   expect(firstPerRule(violations)).toEqual([violation('Log Matching', 2), violation('Election Safety', 5)]);
   expect(traceFileName(violation('Election Safety', 5))).toBe('election-safety-5.trace.json');
@@ -132,7 +132,7 @@ test('describes a violation with its rule, history, faults and the command that 
   expect(text).toContain('\n  polder lab out/linearizability-6.trace.json\n');
 });
 
-test('the progress has the seeds, the speed and the expected events', () => {
+test('the progress line shows the seeds, the speed and the expected events', () => {
   const session = { seeds: 50, events: 1_000_000, simulatedUs: 200_000_000 };
   const progress = { report: REPORT, session, sessionMs: 2_000, fraction: 0.5 };
   expect(formatProgress(progress, false)).toBe(

@@ -147,7 +147,7 @@ function formatShrinkResult(size: WrittenFinding['size'], runs: number): string 
 
 export interface HuntProgress {
   readonly report: CampaignReport;
-  /** Counts of this session only. The report includes earlier ones. */
+  /** Counts for this session only, whereas `report` also includes earlier sessions. */
   readonly session: { readonly seeds: number; readonly events: number; readonly simulatedUs: number };
   readonly sessionMs: number;
   /** Progress from 0 to 1. */
@@ -198,7 +198,10 @@ function formatUndecided({ undecided, firstUndecided: first }: CampaignReport): 
   ];
 }
 
-/** Lists faults that were never injected. A search that stopped at a violation has too few seeds for that to matter. */
+/**
+ * Lists faults that were never injected. Skipped after a violation, because the search then ran too few seeds for the
+ * list to be meaningful.
+ */
 function formatUnusedFaults(report: CampaignReport): string[] {
   const unusedFaults = idleFaults(report);
   if (unusedFaults.length === 0 || report.seeds === 0 || report.violations.length > 0) return [];

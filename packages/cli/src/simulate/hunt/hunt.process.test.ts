@@ -12,15 +12,15 @@ const PACKAGES = fileURLToPath(new URL('../../../..', import.meta.url));
 
 const SCENARIOS = `
 import { check, direct, leaderChurn, linearizable, participants, scenario } from '@polder/core/simulation';
-const of = (onOperation) => participants({ name: 'own', members: 1, messages: [],
-  create: (self) => ({ state: {}, onStart() {}, onMessage() {}, onOperation: (id, asked) => onOperation(self, id, asked) }) });
-const echo = scenario({ replicas: of((self, id) => self.ok(id, 1)), faultPhaseUs: 200_000 })
+const replicasWith = (onOperation) => participants({ name: 'own', members: 1, messages: [],
+  create: (self) => ({ state: {}, onStart() {}, onMessage() {}, onOperation: (id, op) => onOperation(self, id, op) }) });
+const echo = scenario({ replicas: replicasWith((self, id) => self.ok(id, 1)), faultPhaseUs: 200_000 })
   .workload(direct('asks', 'none', () => ({ f: 'ask', key: '', value: null })));
 const wrong = { result: 'invalid', sentence: 'it is wrong' };
 const whenShort = (act) => echo.check(check('Never', (history) => (history.length < 12 && act(), wrong)));
 const atSeed = (seed, act) => echo.check(check('Never', () => wrong))
   .always({ name: 'x', holds: ({ simulation }) => (simulation.seed === seed && act(), true) });
-const fail = () => { throw new Error('a mistake of the scenario'); };
+const fail = () => { throw new Error('a bug in the scenario'); };
 const spin = () => { process.getBuiltinModule('fs').writeSync(2, 'spinning\\n'); for (;;); };
 export const plain = whenShort(() => {});
 export const throwsWhenShort = whenShort(fail);
@@ -30,7 +30,7 @@ export const throwsLater = atSeed(3, fail);
 export const spinsLater = atSeed(3, spin);
 export const idle = echo.faults(leaderChurn()).check(check('Anything', () => ({ result: 'valid' })));
 export const hard = scenario({ clients: 1, thinkUs: 1_000, faultPhaseUs: 1_000_000,
-  replicas: of((self, id, { f }) => (f === 'add' ? self.answer(id, { completion: 'info', value: null }) : self.ok(id, 300))) })
+  replicas: replicasWith((self, id, { f }) => (f === 'add' ? self.answer(id, { completion: 'info', value: null }) : self.ok(id, 300))) })
   .workload(direct('counter', 'counter', ({ draw, fresh }) =>
     fresh() <= 400 ? { f: 'add', key: 'x', value: 1 + draw(3) } : { f: 'read', key: 'x', value: null }))
   .check(linearizable());
@@ -119,7 +119,7 @@ test('shrinking has a time limit, and `replay --shrink` continues from there', a
   expect(replay.out).toContain('shrunk.trace.json: minimal');
 });
 
-test('several threads leave only the files of the lowest seed', async () => {
+test('with several threads, only the files of the lowest failing seed remain', async () => {
   await hunt('plain', '--threads 3 --keep-going');
   expect(readdirSync(join(folder, 'polder-traces')).filter((name) => !name.startsWith('never-1.'))).toEqual([]);
 });

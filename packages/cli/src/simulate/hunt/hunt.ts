@@ -38,7 +38,10 @@ export interface HuntFlags extends ScenarioFlags {
   readonly json?: boolean;
 }
 
-/** Returns 0, or 1 if there is a violation or an expected event never occurred. Throws a `CommandError` otherwise. */
+/**
+ * Returns 1 if there is a violation or an expected event never occurred, and 0 otherwise. Throws a `CommandError` if
+ * the hunt cannot run.
+ */
 export async function hunt(flags: HuntFlags, terminal: Terminal, signal: AbortSignal): Promise<ExitCode> {
   if (flags.seeds === undefined && flags.for === undefined) {
     throw new CommandError(ExitCode.unknown, 'The hunt has no limit. Set one, such as --seeds 1000 or --for 10m.');
@@ -152,7 +155,10 @@ class Hunt {
     return { before, save: (progress) => writeResumeFile(path, identity, progress) };
   }
 
-  /** Chooses the violations to shrink: one for each rule with --keep-going, else one. Skips those of earlier sessions. */
+  /**
+   * Chooses the violations to shrink: one per rule with --keep-going, otherwise just one. Skips violations that an
+   * earlier session has already explained.
+   */
   #selectViolations(report: CampaignReport, earlierSeeds: ReadonlySet<number>): readonly FoundViolation[] {
     const violations = traceable(report);
     // An earlier session may have ended before it had shrunk a trace. The HTML report is written last, so it marks

@@ -25,7 +25,10 @@ interface MergeProblems {
   readonly unfinished: readonly string[];
 }
 
-/** Returns 1 for a violation, else 2 if seeds are missing, else what `polder hunt` returns for the whole campaign. */
+/**
+ * Returns 1 if there is a violation, or 2 if seeds are missing. Otherwise returns the exit code that `polder hunt`
+ * would return for the whole campaign.
+ */
 export function mergeParts(paths: readonly string[], flags: { readonly json?: boolean }, terminal: Terminal): ExitCode {
   const { selected, problems } = selectParts(paths.map(readPart));
   const report = selected.map((file) => file.report).reduce((sum, each) => addReports(sum, each));
@@ -109,7 +112,7 @@ function describeDifference(file: PartFile, first: PartFile): string {
   const describeSeeds = ({ part: { count, whole } }: PartFile): string =>
     `one of ${pluralize(count, 'part')} of --from ${whole.from} --seeds ${whole.seeds}`;
   if (describeSeeds(file) !== describeSeeds(first)) return `it is ${describeSeeds(file)}, not ${describeSeeds(first)}`;
-  return `it ran other code, in which seed ${file.hashOfSeed} runs differently`;
+  return `it ran different code, in which seed ${file.hashOfSeed} runs differently`;
 }
 
 function formatProblems(

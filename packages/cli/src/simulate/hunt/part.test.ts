@@ -101,7 +101,7 @@ test('lists missing, unfinished and foreign parts, and exits with 2', () => {
   });
   for (const [overrides, reason] of [
     [{ scenario: 'paxos' }, 'it ran the scenario paxos, not raft'],
-    [{ hash: 'other' }, 'it ran other code, in which seed 1 runs differently'],
+    [{ hash: 'other' }, 'it ran different code, in which seed 1 runs differently'],
     [
       { whole: { from: 41, seeds: 40 } },
       'it is one of 4 parts of --from 41 --seeds 40, not one of 4 parts of --from 1',

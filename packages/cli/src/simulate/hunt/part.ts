@@ -23,7 +23,7 @@ export interface PartSelector {
 
 /** A part with its seeds. */
 export interface Part extends PartSelector, Seeds {
-  /** The seeds of all parts. */
+  /** The seed range of the whole campaign. */
   readonly whole: Seeds;
 }
 

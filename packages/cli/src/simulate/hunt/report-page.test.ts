@@ -3,7 +3,7 @@ import type { RunReport, Trace } from '@polder/core/simulation';
 import { expect, test } from 'vitest';
 import { buildReportPage } from './report-page.ts';
 
-test('the report page embeds the run encoded, so that user text cannot become markup', () => {
+test('the report page encodes the embedded run, so that user text cannot become markup', () => {
   const value = '</script><img src=x onerror=alert(1)>$&';
   const violation = { rule: value, sentence: value, atUs: 1 };
   const trace = { scenario: value, seed: 1, violation } as Trace;

@@ -13,7 +13,7 @@ export interface ReportedRun {
   readonly hints: readonly string[];
 }
 
-/** The placeholder in the template that the run replaces. */
+/** The placeholder in the template, which is replaced with the encoded run. */
 const PLACEHOLDER = 'NOTHING</script>';
 
 /** Returns null if the lab's page is not built. */

@@ -27,7 +27,7 @@ test('reads back what it wrote, and leaves no other file', () => {
 test('rejects the progress of another scenario or of changed code', () => {
   writeResumeFile(path, identity, progress);
   const saved = readResumeFile(path);
-  if (saved === null) throw new Error('it was written');
+  if (saved === null) throw new Error('expected the resume file to exist');
   expect(() => assertSameCampaign(path, saved, identity)).not.toThrow();
   expect(() => assertSameCampaign(path, saved, { ...identity, scenario: '--scenario x' })).toThrow(
     'belongs to another campaign',

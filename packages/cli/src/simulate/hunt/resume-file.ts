@@ -18,8 +18,9 @@ const VERSION = 1;
 export interface CampaignIdentity {
   /** The flags that choose the scenario. */
   readonly scenario: string;
-  /** The hash of the run of one seed. It changes with the code. */
+  /** The hash of the run with the seed `hashOfSeed`. It changes when the code changes. */
   readonly hash: string;
+  /** The seed whose run is hashed. */
   readonly hashOfSeed: number;
 }
 
@@ -27,6 +28,7 @@ export interface CampaignIdentity {
 type PartIdentity = CampaignIdentity & { readonly part?: Part };
 
 export interface CampaignProgress {
+  /** The finished seeds. */
   readonly done: readonly SeedRange[];
   readonly report: CampaignReport;
   readonly realMs: number;
@@ -59,7 +61,7 @@ export function assertSameCampaign(path: string, saved: PartIdentity, current: P
     throw resumeError(path, `it belongs to ${describePart(saved.part)}, not to ${describePart(current.part)}`);
   }
   if (saved.hash === current.hash) return;
-  throw resumeError(path, `the code has changed since, because seed ${saved.hashOfSeed} runs differently`);
+  throw resumeError(path, `the code has changed since it was saved: seed ${saved.hashOfSeed} runs differently`);
 }
 
 /** Writes the file atomically, by renaming a temporary one. */

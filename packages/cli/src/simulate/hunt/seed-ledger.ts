@@ -9,7 +9,7 @@ export class SeedLedger {
   #nextSeed: number;
   #remaining: number;
 
-  /** Covers `seeds` seeds (which may be Infinity) starting at `from`, except those already done. */
+  /** Tracks a range of `seeds` seeds (possibly Infinity) that starts at `from`. Seeds in `done` are skipped. */
   constructor(from: number, seeds: number, done: readonly SeedRange[] = []) {
     this.#nextSeed = from;
     this.#lastSeed = from + seeds - 1;

@@ -188,7 +188,7 @@ function watchKoa(prototype: object): void {
   });
 }
 
-/** Each application has a router, but only that of the outermost one matches requests. */
+/** Each nested Hono application has its own router, but only the outermost router matches requests. */
 function watchHono(prototype: object): void {
   const routesByRouter = new WeakMap<object, DeclaredRoute[]>();
   afterCall<object>(prototype, 'add', (router, [method, path]) => {

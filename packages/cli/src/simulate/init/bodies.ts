@@ -1,4 +1,4 @@
-/** Finds a body that a route accepts, by trial requests. */
+/** Uses trial requests to find a body that a route accepts. */
 import { exampleByName } from './examples.ts';
 
 export type Fields = Record<string, unknown>;
@@ -7,7 +7,7 @@ export interface BodyReply {
   readonly isSuccess: boolean;
   readonly status: number | null;
   readonly text: string;
-  /** The paths of the absent fields that the service has read. */
+  /** The paths of fields that the service tried to read but that the body lacked. */
   readonly missingFields: readonly (readonly string[])[];
 }
 
@@ -36,8 +36,8 @@ export async function learnBody(send: Send): Promise<Fields> {
   };
   for (let round = 0; round < MAX_ROUNDS; round++) {
     const { isSuccess, status, text, missingFields } = await send(body);
-    // Once a request succeeds, the remaining fields are optional. The first round still continues, because an empty
-    // body tests little.
+    // Once a request succeeds, the remaining fields are optional. A success in the first round does not count, because
+    // an empty body tests little.
     if (isSuccess && round > 0 && newFields.length === 0) break;
     const errorMatches = status === 400 || status === 422 ? [...text.matchAll(MISSING_FIELD)] : [];
     const missing = missingFields.length > 0 ? missingFields : errorMatches.map((match) => [match.slice(1).join('')]);
@@ -50,7 +50,9 @@ export async function learnBody(send: Send): Promise<Fields> {
   return body;
 }
 
-/** Tries each field with another type, and then without it. Returns the first body that succeeds, or undefined. */
+/**
+ * Tries changing the type of each field, then omitting each field. Returns the first body that succeeds, or undefined.
+ */
 export async function repairBody(body: unknown, send: Send): Promise<unknown> {
   const retypedVariants = generateVariants(body, (value) => (typeof value === 'string' ? 1 : '1'));
   for (const variant of [...retypedVariants, ...generateVariants(body, () => undefined)].slice(0, MAX_REPAIRS)) {
@@ -60,8 +62,8 @@ export async function repairBody(body: unknown, send: Send): Promise<unknown> {
 }
 
 /**
- * Returns the variants of a body with one field changed. Credentials are never changed, because a service may accept a
- * user without them.
+ * Returns the variants of a body with one field changed. Credentials are never changed, because a service might accept
+ * a sign-up that lacks them.
  */
 function generateVariants(value: unknown, change: (leaf: unknown) => unknown): unknown[] {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return [change(value)];
@@ -74,7 +76,7 @@ export function isCredential(name: string): boolean {
   return /^(?:e_?mail|user_?name|password)$/i.test(name);
 }
 
-/** Returns the owner and name of the new field, or nothing if it cannot be added. */
+/** Returns the owner and name of the new field, or [] if it cannot be added. */
 function addField(body: Fields, path: readonly string[]): (readonly [Fields, string])[] {
   const name = path.at(-1) ?? '';
   const owner = path.slice(0, -1).reduce<unknown>((part, step) => Object(part)[step], body);

@@ -22,7 +22,7 @@ export interface Databases extends Servers {
    * import specifier.
    */
   readonly setup: ((toSpecifier: (path: string) => string) => string) | null;
-  /** Returns advice. `setupFile` is the module that runs before the service. */
+  /** Returns the manual steps that are left for the user. `setupFile` is the module that runs before the service. */
   readonly todo: (setupFile: string) => string[];
 }
 
@@ -109,7 +109,7 @@ function findSqlFiles(project: Project): SqlFiles | null {
     return schemaFile === undefined ? null : { glob: schemaFile, files: [schemaFile], hasDownSections: false };
   const [, folder = ''] = MIGRATION_FOLDER.exec(firstMigration) ?? [];
   const name = firstMigration.slice(folder.length + 1);
-  // Prisma has a folder for each migration. Other tools have a file, or one for each direction.
+  // Prisma has one folder per migration. Other tools have one file per migration, or separate up and down files.
   const ending = /(?:\/[a-z]+|[._-](?:up|do))?\.sql$/.exec(name)?.[0] ?? '.sql';
   const prefix = `${folder}/${name.slice(0, -ending.length).replace(/[^/]*$/, '')}`;
   const files = sqlFiles.filter(
@@ -125,8 +125,8 @@ function findSqlFiles(project: Project): SqlFiles | null {
 }
 
 /**
- * Returns the PostgreSQL extensions that JavaScript migrations create. The simulated server detects those in SQL files
- * by itself.
+ * Returns the PostgreSQL extensions that JavaScript migrations create. Extensions in SQL files need no listing, because
+ * the simulated server detects them.
  */
 function findExtensions(project: Project): string[] {
   const files = project.files.filter((file) => MIGRATION_FOLDER.test(file) && /\.[cm]?[jt]s$/.test(file));

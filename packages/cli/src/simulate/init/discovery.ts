@@ -22,7 +22,7 @@ export interface DiscoveryOptions {
   readonly signal: AbortSignal;
 }
 
-/** A service may only report the next missing variable once the previous one is set. */
+/** The maximum number of probes per start command. A service may report its missing variables only one at a time. */
 const MAX_ROUNDS = 4;
 const MAX_DETAIL_LENGTH = 120;
 /** The simulator's ports for `listen(undefined)` begin here. */

@@ -15,7 +15,7 @@ export interface Servers {
 export interface Environment {
   /** The files that the scenario reads each time it is loaded. A later one takes precedence. */
   readonly files: readonly string[];
-  /** The variables of these files. */
+  /** The variables read from `files`. */
   readonly inherited: Variables;
   /** The variables that the scenario sets explicitly. */
   readonly overrides: Variables;
@@ -45,7 +45,7 @@ export function findEnvironment(project: Project, servers: Servers, fromScript: 
   const needsDotEnv = example === undefined ? isLoadedByNode && project.has('.env') : fillsBlanks;
   const files = [...(example === undefined ? [] : [example]), ...(needsDotEnv ? ['.env'] : [])];
   const inherited = { ...exampleVariables, ...(needsDotEnv && dotEnvVariables) };
-  // The service may load `.env` by itself, so the addresses in there need overrides, too.
+  // The service may load `.env` itself, so the addresses in that file also need overrides.
   const allVariables = { ...dotEnvVariables, ...inherited, ...fromScript };
   const overrides = { ...fromScript };
   for (const [name, value] of Object.entries(allVariables)) {

@@ -1,6 +1,6 @@
 /** Builds plausible values for requests. In strings, `{n}` stands for a number that differs from request to request. */
 
-/** The parts of JSON Schema that matter here. Documents come from the service, so any of them may be missing. */
+/** The relevant subset of JSON Schema. Schemas come from the service, so any keyword may be missing. */
 interface Schema {
   readonly $ref?: string;
   readonly type?: string | readonly string[];
@@ -76,7 +76,7 @@ export function exampleFromSchema(rawSchema: unknown, document: unknown, name = 
     return Array.from({ length: Math.min(schema.minItems || 1, MAX_LENGTH) }, () => buildNested(schema.items));
   if (type !== 'object' && schema.properties === undefined) return exampleScalar(schema, type, name);
   const { properties = {}, required } = schema;
-  // Without required fields, as in an update, an empty body would change nothing.
+  // If no field is required, as is typical of updates, use all fields, because an empty body would change nothing.
   const names = Array.isArray(required) && required.length > 0 ? required : Object.keys(properties);
   const writable = names.filter((field) => Object(properties[field]).readOnly !== true);
   return Object.fromEntries(writable.map((field) => [field, buildNested(properties[field], field)]));
@@ -97,7 +97,7 @@ function exampleScalar(schema: Schema, type: string | undefined, name: string): 
   if (type !== 'string') return Math.max(1, minimum, typeof exclusiveMinimum === 'number' ? exclusiveMinimum + 1 : 1);
   const candidate = FORMATS[format] ?? exampleByName(name);
   const text = typeof candidate === 'string' ? candidate : exampleText(name);
-  // `{n}` may become a single digit.
+  // Pad by two more characters for `{n}`, which may shrink to a single digit.
   const padded = text.padEnd(Math.min(minLength, MAX_LENGTH) + (text.includes('{n}') ? 2 : 0), 'x');
   return padded.length > maxLength ? 'x'.repeat(Math.min(maxLength, MAX_LENGTH)) : padded;
 }

@@ -33,11 +33,11 @@ export interface Hints {
   /** The routes of an OpenAPI file. */
   readonly documentedRoutes: readonly Route[];
   /**
-   * Strings in the program that look like paths. One is taken for a route only if its response differs from the
+   * Strings in the program that look like paths. Such a string counts as a route only if its response differs from the
    * response to an unknown path.
    */
   readonly paths: readonly string[];
-  /** Ports that the environment names, which are preferred to others, such as one for metrics. */
+  /** Ports named in the environment. They are tried before other listening ports, such as a metrics port. */
   readonly ports: readonly number[];
 }
 
@@ -52,7 +52,10 @@ const REQUEST_LIMIT_MS = 2_000;
 /** Keeps the explorer below the usual rate limits. */
 const PAUSE_MS = 100;
 const MAX_ROUTES = 100;
-/** Has as many digits as the numbers that a generated scenario derives from the clock. */
+/**
+ * The number in the explorer's account name. It has as many digits as the numbers that a generated scenario derives
+ * from the clock.
+ */
 const ACCOUNT_NUMBER = '67200000';
 /** The statuses with which a service rejects an invalid body, with or without validation. */
 const REJECTION_STATUSES = [400, 422, 500];
@@ -114,7 +117,7 @@ export class Explorer {
     this.#printedError ??= PRINTED_ERROR.exec(text)?.[0] ?? null;
   }
 
-  /** Returns null if the service serves no HTTP in time. */
+  /** Returns null if the service does not start serving HTTP in time. */
   async explore(client: Client): Promise<Exploration | null> {
     this.#fetch = client.fetch;
     this.#headers = {};
@@ -317,7 +320,9 @@ function withAccount({ method, path, body = {} }: Route): Route {
   return { method, path, body: JSON.parse(JSON.stringify(body).replaceAll('{n}', ACCOUNT_NUMBER)) };
 }
 
-/** Adds a password if the body lacks one. It is optional in services that also offer login through another provider. */
+/**
+ * Adds a password if the body lacks one. Services that also offer third-party login may treat the password as optional.
+ */
 function withPassword(route: Route): Route {
   const lacksPassword =
     Object.keys(pickCredentials(route.body)).length > 0 && !/password/i.test(JSON.stringify(route.body));

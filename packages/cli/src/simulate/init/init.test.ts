@@ -59,7 +59,7 @@ test('learns the port of a plain server, and keeps only the paths that it serves
   expect(await findSuccessfulRoutes(folder)).toEqual(['GET /health', 'POST /count']);
 });
 
-test('migrates PostgreSQL, follows the routers of Express, and logs in', async () => {
+test('migrates PostgreSQL, follows nested Express routers, and logs in', async () => {
   const folder = createService({
     'package.json': { scripts: { start: 'node bin/www' }, dependencies: { express: '*', pg: '*' } },
     '.env.example': 'HTTP_PORT=4100\nDATABASE_URL=postgres://me@localhost/shop',
@@ -96,7 +96,7 @@ test('migrates PostgreSQL, follows the routers of Express, and logs in', async (
   expect(await findSuccessfulRoutes(folder, 'bin/first.mjs')).toEqual(['GET /api/notes/N', 'POST /api/notes']);
 });
 
-test('migrates SQLite, reads the schemas of Fastify, and sets the variables that the service lacks', async () => {
+test('migrates SQLite, reads Fastify schemas, and sets missing environment variables', async () => {
   const folder = createService({
     'package.json': { type: 'module', dependencies: { fastify: '*', ioredis: '*' } },
     '.env.sample': 'DATABASE_URL=file:shop.db',
@@ -152,12 +152,12 @@ test('says why a service did not start, and that the port is a guess', async () 
   expect(todo.join('\n')).toMatch(/process\.exit\(1\).*no licence.*are empty: LICENCE/s);
 });
 
-test('overwrites no file, and writes nothing where there is no service or after Ctrl-C', async () => {
+test('never overwrites a file, and writes nothing if there is no service or on Ctrl-C', async () => {
   await expect(runInit(createFolder({}))).rejects.toThrow('has no service');
   const folder = createService({ 'a b.js': 'for (;;);', 'mine.mjs': 'mine' });
   await expect(runInit(folder, { init: 'nowhere.js' })).rejects.toThrow('nowhere.js does not exist');
   await expect(runInit(folder, { init: 'a b.js' }, AbortSignal.abort())).rejects.toThrow('Interrupted');
   expect(existsSync(join(folder, 'polder.scenario.mjs'))).toBe(false);
-  await expect(runInit(folder, { init: 'a b.js', scenario: 'mine.mjs' })).rejects.toThrow('exists already');
+  await expect(runInit(folder, { init: 'a b.js', scenario: 'mine.mjs' })).rejects.toThrow('already exists');
   expect(readFileSync(join(folder, 'mine.mjs'), 'utf8')).toBe('mine');
 });

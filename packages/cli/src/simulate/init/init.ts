@@ -59,7 +59,7 @@ export async function init(
   };
   let discovery: Discovery;
   try {
-    // Creating the file empty reserves its name before the slow part.
+    // Create an empty file first, to reserve the name before the slow discovery.
     create(scenario, '');
     if (!hasSetup && databases.setup !== null)
       create(setupName, generateSetup(databases.setup(toUrlLiteral), databases.postgres));
@@ -81,7 +81,7 @@ export async function init(
     `Wrote ${createdFiles.join(' and ')} for:`,
     ...formatSummary(discovery, exploration, databases),
     ...(todo.length === 0 ? [] : ['Left to do:', ...todo.map((each) => `  - ${each}`)]),
-    'It checks that the service neither crashes nor answers with a server error. Add what your service guarantees.',
+    'It checks that the service neither crashes nor answers with a server error. Add checks for your own guarantees.',
     'Run it with:',
     `  ${polderCommand()} hunt --scenario ${shellWord(scenario)} --seeds 20`,
   ];
@@ -138,7 +138,7 @@ function listTodo({ exploration, failure, output, environment }: Discovery): str
       `The service did not start in the simulator: ${failure}${printedLines && `\n    It printed:${printedLines}`}`,
       ...(emptyNames.length === 0
         ? []
-        : [`These variables are empty: ${emptyNames.join(', ')}. Set those that it needs in .env.`]),
+        : [`These variables are empty: ${emptyNames.join(', ')}. Set the required ones in .env.`]),
       'Correct the scenario. Or remove the cause, delete the scenario, and run --init again to learn the routes.',
     ];
   }
@@ -147,7 +147,7 @@ function listTodo({ exploration, failure, output, environment }: Discovery): str
   const groups = [
     [
       routes.filter(isBroken),
-      'These failed without any fault, by a bug or a missing table, variable or host. Their comments have the errors',
+      'These routes failed without faults, because of a bug or a missing table, variable or host (see the scenario)',
     ],
     [routes.filter(isDenied), login === null ? 'Add credentials in `send` for' : 'The account has no access to'],
     [
@@ -177,7 +177,7 @@ function createFile(path: string, name: string, text: string): void {
   } catch (cause) {
     const message =
       Object(cause).code === 'EEXIST'
-        ? `${name} exists already, and is unchanged. Name another file with --scenario.`
+        ? `${name} already exists and was left unchanged. Choose another file with --scenario.`
         : `Cannot write ${name}: ${systemReason(cause)}`;
     throw new CommandError(ExitCode.unknown, message, { cause });
   }

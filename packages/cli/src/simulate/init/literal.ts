@@ -1,7 +1,7 @@
 /** Formats a JSON value as source code. Strings from the service are escaped, so they cannot inject code. */
 export function literal(value: unknown): string {
   if (typeof value === 'string' && /^[ -&(-[\]-~]*$/.test(value)) return `'${value}'`;
-  // These separators would end a comment around the string.
+  // Escape U+2028 and U+2029, which would end a line comment that contains the string.
   if (typeof value === 'string')
     return JSON.stringify(value).replaceAll('\u2028', '\\u2028').replaceAll('\u2029', '\\u2029');
   if (Array.isArray(value)) return `[${value.map(literal).join(', ')}]`;

@@ -28,7 +28,7 @@ export interface ProbeRequest {
 
 export interface ProbeResult {
   readonly exploration: Exploration | null;
-  /** Why the service could not be explored, or null if it was. */
+  /** Why exploration failed, or null if it succeeded. */
   readonly failure: string | null;
   /** The unset environment variables that the service read. */
   readonly unset: readonly string[];

@@ -68,7 +68,7 @@ test('points addresses at the simulated servers, and copies no value from .env',
   });
 });
 
-test('reads .env by reference if it fills blanks of the example, and redacts its values', () => {
+test('references .env if it fills in values that the example leaves empty, and redacts those values', () => {
   const project = createProject({ '.env.example': 'KEY=\nMODE=development', '.env': 'KEY=hunter2\nMODE=development' });
   expect(findEnvironment(project, BOTH_DATABASES, {})).toMatchObject({
     files: ['.env.example', '.env'],
@@ -82,7 +82,7 @@ test('fills in only those unset variables whose meaning is clear', () => {
   expect(Object.keys(fillVariables(names, BOTH_DATABASES))).toEqual(['DATABASE_URL', 'REDIS_URL', 'PORT']);
 });
 
-test('builds requests from an OpenAPI document, also with a recursive schema', () => {
+test('builds requests from an OpenAPI document, even with a recursive schema', () => {
   const item = {
     required: ['email', 'size', 'kind', 'code', 'tags'],
     properties: {

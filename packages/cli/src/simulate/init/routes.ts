@@ -37,8 +37,8 @@ export function routeKey({ method, path }: Route): string {
 }
 
 /**
- * Merges the routes of an OpenAPI document into those that the framework declares. The document may omit the prefix
- * under which they are mounted.
+ * Merges the routes of an OpenAPI document into the routes that the framework declares. The document's paths may lack
+ * the mount prefix.
  */
 export function mergeRoutes(declared: readonly Route[], documented: readonly Route[]): Route[] {
   const routes = new Map(declared.map((route) => [routeKey(route), route]));

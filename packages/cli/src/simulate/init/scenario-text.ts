@@ -16,7 +16,8 @@ export interface Plan {
 }
 
 /**
- * Whether the route fails without any fault. The scenario comments it out, or every search would end at its first seed.
+ * Whether the route fails even without injected faults. The scenario comments such routes out, because otherwise every
+ * search would stop at its first seed.
  */
 export function isBroken({ status }: TriedRoute): boolean {
   return status === null || status >= 500;
@@ -87,7 +88,7 @@ function generateRoutes(routes: readonly TriedRoute[]): string {
     const remark = isSuccess(route) ? '' : ` // ${route.status ?? 'No response:'} ${route.detail}`.trimEnd();
     return `  ${isBroken(route) && !areAllBroken ? '// ' : ''}${generateRoute(route)},${remark}`;
   });
-  return `// What clients ask. {n} becomes a new number. A parameter such as :id comes from the latest response for the path before it,
+  return `// The requests that clients send. {n} becomes a unique number. A parameter such as :id comes from the parent path's latest response,
 // or else is 1, 2 or 3. A comment shows the response to a trial request that did not succeed.
 const routes = [
 ${lines.join('\n')}
@@ -164,7 +165,7 @@ function generateLogin({ register, login, token }: Login): string {
   return ${headers};
 }
 
-// Clients share one account. Each start of a member has its own \`fetch\`, so they log in again, and runs share nothing.
+// Clients share one account. Each start of a member has its own \`fetch\`, so clients log in again and runs share no state.
 const sessions = new WeakMap();
 function session(fetch) {
   if (!sessions.has(fetch)) sessions.set(fetch, logIn(fetch));

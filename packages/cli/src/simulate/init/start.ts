@@ -1,4 +1,4 @@
-/** Finds out how the service in a folder starts: its file, arguments and environment. It runs nothing. */
+/** Determines statically how the service in a folder starts: its entry file, arguments and environment. */
 import { CommandError, ExitCode } from '../../exit-code.ts';
 import type { Project } from './project.ts';
 
@@ -46,9 +46,7 @@ export function findStartCommands(project: Project, namedFile?: string): [StartC
   throw new CommandError(ExitCode.unknown, `${reason}. Specify the entry file, as in --init src/server.ts.`);
 }
 
-/**
- * Finds the start commands in a script. Scans it from the last command, because earlier ones usually prepare the start.
- */
+/** Finds the start commands in a script. Scans backwards, because earlier commands are usually preparatory steps. */
 function findInScript(project: Project, name: string, depth: number): StartCommand[] {
   const script = project.scripts[name];
   if (script === undefined || depth > MAX_DEPTH) return [];
@@ -56,7 +54,7 @@ function findInScript(project: Project, name: string, depth: number): StartComma
     const words = (command.match(/(?:"[^"]*"|'[^']*'|[^\s"'])+/g) ?? []).map((word) => word.replace(/["']/g, ''));
     const runnerIndex = words.findIndex((word) => RUNNERS.test(word) || /^(?:npm|pnpm|yarn)$/.test(word));
     if (runnerIndex < 0) continue;
-    // Only a shell knows the value of a word with a dollar sign.
+    // Skip assignments that need shell expansion.
     const assignments = words
       .slice(0, runnerIndex)
       .flatMap((word) => (/^\w+=[^$`]*$/.test(word) ? [word.split(/=(.*)/s, 2)] : []));

@@ -56,7 +56,7 @@ async function findDivergence(scenario: AnyScenario, trace: Trace, report: RunRe
   return { afterEvent, beforeEvent, afterUs: afterUs ?? null, beforeUs: beforeUs ?? null };
 }
 
-/** Returns the times at which the run reaches these numbers of events. */
+/** Returns the simulated time at which the run reaches each of the given event counts. */
 async function findEventTimes(
   scenario: AnyScenario,
   trace: Trace,

@@ -41,7 +41,7 @@ test('reports whether the same invariant is still violated', () => {
 });
 
 test('reports where the run diverges from the recorded one', () => {
-  expect(formatReplay(createResult('A', 'A'))).toContain('up to 2,000 events the run is the one recorded');
+  expect(formatReplay(createResult('A', 'A'))).toContain('up to 2,000 events the run is identical to the recording');
   const divergence = { afterEvent: 1_000, beforeEvent: 2_000, afterUs: 4_000_000, beforeUs: 5_000_000 };
   expect(formatReplay(createResult('A', null, { divergence }))).toContain(
     'differs from the recorded one after event 1,000 (at 4.000 s), by event 2,000 (at 5.000 s). A run without a violation',

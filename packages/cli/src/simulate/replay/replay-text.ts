@@ -74,7 +74,7 @@ function formatUnplayed(unplayed: readonly string[]): string[] {
     ...unplayed.slice(0, MAX_UNPLAYED_STEPS_SHOWN).map((sentence) => `  ${sentence}`),
     ...(omittedCount > 0 ? [`  and ${omittedCount} more`] : []),
     'So this does not show whether the bug is fixed. If you renamed something, rename it in the trace, too. If the fix',
-    'prevents it, delete its line from the trace. Otherwise search again with `polder hunt`.',
+    'prevents a step, delete its line from the trace. Otherwise search again with `polder hunt`.',
   ];
 }
 
@@ -84,7 +84,7 @@ function formatMatch({ trace, report }: ReplayResult): string[] {
     return isComplete ? ['Every message, fault and operation of the trace happened.'] : [];
   }
   return [
-    `All hashes of the trace match: up to ${pluralize(trace.hashes.length * 1_000, 'event')} the run is the one recorded.`,
+    `All hashes of the trace match: up to ${pluralize(trace.hashes.length * 1_000, 'event')} the run is identical to the recording.`,
   ];
 }
 
@@ -97,7 +97,7 @@ function formatDivergence({ afterEvent, beforeEvent, afterUs, beforeUs }: Diverg
 }
 
 function formatTime(us: number | null): string {
-  return us === null ? 'never reached now' : `at ${formatSeconds(us)}`;
+  return us === null ? 'not reached in this run' : `at ${formatSeconds(us)}`;
 }
 
 function formatShrinkResult({ size, runs }: NonNullable<ReplayOutcome['shrunk']>, out: string | null): string {

@@ -24,7 +24,7 @@ export type SimEvent =
   /** The member stopped itself, for example because its disk failed or the cluster removed it. */
   | { readonly type: 'stopped'; readonly atUs: number; readonly member: number; readonly why: string }
   | { readonly type: 'status'; readonly atUs: number; readonly members: readonly MemberLine[] }
-  /** The end of the faults. The cluster must make progress from here on. */
+  /** The end of the fault phase. The cluster must make progress from here on. */
   | { readonly type: 'healed'; readonly atUs: number }
   | { readonly type: 'violation'; readonly atUs: number; readonly rule: string; readonly sentence: string }
   | { readonly type: 'end'; readonly atUs: number; readonly report: SimReport };

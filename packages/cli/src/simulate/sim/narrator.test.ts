@@ -36,7 +36,7 @@ test('starts with the seed, and ends with the counts and the verdict', () => {
   const summary = formatEvent(events.at(-1) as SimEvent);
   expect(summary).toContain('exercised, in ');
   expect(summary).toContain('no violation');
-  // The summary gives no reason, because a stop need not come from a damaged disk. Each stop event has its own `why`.
+  // The summary gives no reason, because members can stop for different reasons. Each stop event has its own `why`.
   const summaryWithTwoStops = formatEvent({ type: 'end', atUs: 0, report: { ...report, stopped: 2 } });
   expect(summaryWithTwoStops).toContain('  stopped     2 members halted before the end\n');
   expect(events.filter((event) => event.type === 'healed').map(({ atUs }) => atUs)).toEqual([6_000_000]);

@@ -10,7 +10,7 @@ const SAMPLE_TIMEOUT_MS = 5_000;
 
 /**
  * Watches a thread until the signal aborts. Returns a message if a function has not returned between two samples. The
- * thread writes its current step to `stepCounter`, and is not sampled while that advances.
+ * thread writes its current step to `stepCounter`, and is sampled only when the counter stops advancing.
  */
 export async function detectHang(worker: Worker, stepCounter: Int32Array, signal: AbortSignal): Promise<string | null> {
   let lastSample: ThreadSample | null = null;

@@ -47,8 +47,8 @@ export function sampleThread(worker: Worker, limitMs: number): Promise<ThreadSam
 }
 
 /**
- * A debugging session is attached to all threads. When one ends while another has paused a thread, that thread may stay
- * paused, so sessions are serialized.
+ * Serializes debugging sessions. Each session attaches to all threads, and if one session ends while another has paused
+ * a thread, that thread may stay paused.
  */
 let previousSample: Promise<void> = Promise.resolve();
 

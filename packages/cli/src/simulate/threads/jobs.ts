@@ -20,7 +20,7 @@ interface Jobs {
     readonly result: {
       readonly empty: CampaignReport;
       readonly hash: string;
-      /** How many members the first seed has. */
+      /** The number of members in the run of seed 1. */
       readonly members: number;
       /** Whether the scenario's runs can be rewound, which `polder lab` requires. Runs of asynchronous code cannot. */
       readonly canRewind: boolean;

@@ -11,8 +11,8 @@ type AnySimulation = Simulation<ProtocolTypes>;
 export type Position = AnySimulation['present'];
 
 /**
- * Reads the position from a stack frame's `this`, if that is a `Simulation` or a `Run`. `instanceof` would not do,
- * because the scenario may use another copy of the package.
+ * Reads the position from a stack frame's `this`, if that is a `Simulation` or a `Run`. Avoids `instanceof`, because
+ * the scenario may use another copy of the package.
  */
 export function readFramePosition(
   receiver: Partial<Pick<AnySimulation, 'present'> & Pick<Run<ProtocolTypes>, 'simulation'>> | undefined,
@@ -30,8 +30,8 @@ export function readDrivenPosition(simulation: DrivenSimulation | undefined): Po
 }
 
 /**
- * Maps `file:line:column` to the original source. Only the protocol of a simulated Node program has the source maps, so
- * this formats a fake error with it.
+ * Maps `file:line:column` to the original source. The source maps are reachable only through the simulated Node
+ * program's error formatter, so this passes it a fake error.
  */
 export function mapSourceLocation(simulation: DrivenSimulation | undefined, location: string): string | null {
   const error = { name: 'Error', message: '', stack: `Error\n    at ${location}` };

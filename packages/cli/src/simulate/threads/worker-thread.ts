@@ -92,7 +92,7 @@ export class WorkerThread {
   }
 }
 
-/** Runs `body` with threads, and terminates them after it or on the signal. */
+/** Runs `body` with `count` threads, and terminates them when it settles or `signal` aborts. */
 export async function withThreads<T>(
   count: number,
   signal: AbortSignal,

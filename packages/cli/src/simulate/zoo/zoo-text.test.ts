@@ -5,7 +5,7 @@ const createBug = (id: string, type: 'general' | 'directed' = 'general'): Tally[
   id,
   pitfalls: ['R2'],
   breaks: `what ${id} breaks`,
-  caughtBy: type === 'general' ? { type, seeds: () => null } : { type, why: 'chance is rare', seeds: () => null },
+  caughtBy: type === 'general' ? { type, seeds: () => null } : { type, why: 'too rare to hit', seeds: () => null },
 });
 
 const successfulTrial = (seeds: number): Trial => ({
@@ -17,7 +17,7 @@ const successfulTrial = (seeds: number): Trial => ({
 });
 const missedTrial: Trial = { caught: false, seeds: 1_000, seed: 0, seconds: 100, violation: null };
 
-test('reports the median number of seeds, and the violation that was found with the fewest', () => {
+test('reports the median number of seeds, and the violation from the trial with the fewest seeds', () => {
   const tally = tallyTrials(createBug('a'), [successfulTrial(30), successfulTrial(2), successfulTrial(7)], 3);
   expect(tally).toMatchObject({ seedsToDetection: 7, seconds: 0.7, caught: 3 });
   expect(tally.violation?.sentence).toBe('two leaders after 2');
@@ -41,7 +41,7 @@ test('the table shows which bugs were caught, and the score', () => {
   expect(table).toMatch(
     /^always +yes +4 +0\.4 +general\n +what always breaks\n +◀ Election Safety: two leaders after 4$/m,
   );
-  expect(table).toMatch(/^rare +yes +1 +0\.1 +directed\n +what rare breaks\n +directed: chance is rare\n +◀ /m);
+  expect(table).toMatch(/^rare +yes +1 +0\.1 +directed\n +what rare breaks\n +directed: too rare to hit\n +◀ /m);
   expect(table).toMatch(/^never +NO +- +100\.0 +general\n +what never breaks\nnot-reached +not tried +- +- /m);
   expect(table).toContain(
     '2 of 4 caught (50 %); the general campaign caught 1 of the 4 in production code (25 %); 1 incomplete',

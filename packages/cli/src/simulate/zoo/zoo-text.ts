@@ -1,6 +1,4 @@
-/**
- * Formats the results of `polder zoo`, which checks that the simulator catches injected bugs, as a table and as JSON.
- */
+/** Formats the results of `polder zoo` (mutation testing of the simulator) as a table and as JSON. */
 import { assert, defined } from '@polder/core';
 import type { Bug } from '@polder/core/simulation';
 import { formatTable } from '../../terminal.ts';
@@ -19,9 +17,11 @@ export type Trial = DetectionResult;
 /** The combined result of all trials for one bug. */
 export interface Tally {
   readonly bug: Pick<Bug, 'id' | 'pitfalls' | 'breaks' | 'caughtBy'>;
-  /** The number of trials: requested, completed, and successful. */
+  /** The number of requested trials. */
   readonly starts: number;
+  /** The number of completed trials. */
   readonly tried: number;
+  /** The number of trials that caught the bug. */
   readonly caught: number;
   /** The median number of seeds until detection. null if the median trial missed the bug. */
   readonly seedsToDetection: number | null;
@@ -120,7 +120,9 @@ interface Score {
   /** Number of bugs in the port of the original tutorial code, which the general random search does not test. */
   readonly ofSeed: number;
   readonly caught: number;
+  /** Number of bugs that the general random search caught. */
   readonly byGeneral: number;
+  /** Number of bugs with incomplete trials. */
   readonly notTried: number;
 }
 

@@ -29,8 +29,8 @@ test('the report for r1-commits-by-counting has the phases of Figure 8 of the Ra
 
 test.each([
   ['a search', 'r7-acknowledges-one-too-many', /\d+ faults?, .*Member \d receives append/],
-  ['a schedule of registers', 'g6-votes-after-a-lost-disk', /Member 2 loses its disk.*answers client p2: absent/],
-  ['a schedule of PBFT', 'b8-joins-nobody', /Member 2 changes view from 0 to 1/],
+  ['a register schedule', 'g6-votes-after-a-lost-disk', /Member 2 loses its disk.*answers client p2: absent/],
+  ['a PBFT schedule', 'b8-joins-nobody', /Member 2 changes view from 0 to 1/],
   [
     'a schedule that delays messages',
     'r4-late-vote-counts',

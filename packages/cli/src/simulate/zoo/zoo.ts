@@ -36,7 +36,7 @@ interface Task {
   readonly from: number;
 }
 
-/** Returns 0 if every bug was caught, or 1. Throws a `CommandError` otherwise. */
+/** Returns 0 if every bug was caught, and 1 otherwise. Throws a `CommandError` if the trials cannot run. */
 export async function zoo(flags: ZooFlags, terminal: Terminal, signal: AbortSignal): Promise<ExitCode> {
   const bugs = flags.bug === undefined ? BUGS : BUGS.filter(({ id }) => id === flags.bug);
   if (bugs.length === 0) {
