@@ -125,7 +125,7 @@ describe('a deletion of many keys', () => {
 
   it.each([
     ['', KEYS],
-    [', even if it has more changes than are recent', KEYS / 2],
+    [', even if it overflows the recent-changes buffer', KEYS / 2],
   ])('is reported to watches that start before it completes%s (W1)', (_, changes) => {
     const members = new Members();
     const watches = new Watches(members.memory, { ...WATCH_LIMITS, recent: { changes, sizeBytes: 2 ** 20 } });
@@ -136,7 +136,7 @@ describe('a deletion of many keys', () => {
       const watch = watches.open({ keys, fromRevision: members.memory.revision() + 1 }, () => {
         for (let more = true; more; ) {
           const news = watch.read();
-          if (news.type !== 'events') throw new Error('nothing is compacted');
+          if (news.type !== 'events') throw new Error('unexpected compaction');
           events += news.events.length;
           more = news.more;
         }

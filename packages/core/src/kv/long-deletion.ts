@@ -21,7 +21,7 @@ export class LongDeletion {
   readonly #fork: Pick<KvState, 'store' | 'leases'>;
   #deletedCount = 0;
   /**
-   * The deleted versions, kept only if the response needs them. Otherwise they are collected in the young generation,
+   * The deleted versions, kept only if the response needs them. Otherwise they are garbage-collected in the young generation,
    * which is much cheaper.
    */
   readonly #versions: Version[] = [];

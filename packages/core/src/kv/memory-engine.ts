@@ -19,7 +19,7 @@ export class MemoryEngine implements Engine {
   #record: Uint8Array | null = null;
   #pending: Transaction | null = null;
 
-  /** `begin` is called for each commit, and must arrange for the transaction's outcome to be delivered later. */
+  /** `onCommit` is called for each commit, and must arrange for the transaction's outcome to be delivered later. */
   constructor(begin: (token: number, transaction: Transaction) => void) {
     this.#begin = begin;
   }
@@ -52,7 +52,7 @@ export class MemoryEngine implements Engine {
 
   settle(outcome: 'done' | 'error'): void {
     const transaction = this.#pending;
-    assert(transaction !== null, 'a transaction was begun');
+    assert(transaction !== null, 'a transaction is pending');
     this.#pending = null;
     if (outcome === 'done') this.restore(transaction);
   }

@@ -85,7 +85,7 @@ export class MemoryStore<Value> implements OrderedStore<Value> {
 
   /** Same as `delete`: the position must be searched for anyway. */
   remove(key: Uint8Array): void {
-    assert(this.delete(key), 'a removed key exists');
+    assert(this.delete(key), 'the key to remove exists');
   }
 
   scan(from: Uint8Array, to: Uint8Array | null, visit: Visit<Value>): void {
@@ -181,7 +181,7 @@ export class MemoryStore<Value> implements OrderedStore<Value> {
     return { chunk, at: (end === null ? keys.length : lowerBound(keys, end)) - 1 };
   }
 
-  /** Returns the chunk to which `key` belongs: the last one that starts at or before it. */
+  /** Returns the index of the chunk for `key`: the last chunk whose first key is at most `key`. */
   #findChunk(key: Uint8Array): number {
     let low = 0;
     let high = this.#chunks.length;

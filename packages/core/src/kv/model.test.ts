@@ -53,6 +53,7 @@ type Step =
 
 const keys = fc.constantFrom('a', 'a\0', 'a\0b', 'ab', 'b', 'ba', 'c', '\0', '\u{7f}', 'é');
 const ends = fc.oneof(keys, fc.constantFrom('', '\0'));
+/** How many revisions before the current revision a step targets. */
 const back = fc.integer({ min: -1, max: 12 });
 const steps: fc.Arbitrary<Step> = fc.oneof(
   {
@@ -96,7 +97,7 @@ class TestMachine {
     const index = this.machine.appliedIndex() + 1;
     const origin = { member: 1, boot: 1, sequence: ++this.#sequence, acknowledgedThrough: 0 };
     const result = this.machine.apply({ term: 1, index, origin, command: encodeKvRequest(request) });
-    if (result === null) throw new Error('a fresh proposal was not executed');
+    if (result === null) throw new Error('a new proposal was not executed');
     return result;
   }
 
@@ -181,7 +182,7 @@ function range(model: Model, subject: TestMachine, step: Extract<Step, { type: '
   });
   if (revision > model.revision) return expect(result).toEqual({ type: 'error', code: 'futureRevision' });
   if (revision < model.compacted) return expect(result).toEqual({ type: 'error', code: 'compacted' });
-  if (result.type !== 'ok' || result.response.type !== 'range') throw new Error('a range answers with a range');
+  if (result.type !== 'ok' || result.response.type !== 'range') throw new Error('expected a range response');
   const names = model.inRange(step.key, step.end, revision);
   if (step.descend) names.reverse();
   const expectedKeys = step.limit > 0 ? names.slice(0, step.limit) : names;

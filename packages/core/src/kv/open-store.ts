@@ -17,8 +17,8 @@ import { CURRENT_VERSIONS, PAST_VERSIONS, type Version } from './version.ts';
 
 const FORMAT = 4;
 /**
- * The tree for large values. A transaction includes it only if it changes it. An engine should create it lazily, since
- * older releases reject it.
+ * The tree for large values. A transaction lists this tree only when it has changes for it. An engine should create the
+ * tree lazily, since older releases reject a store that contains it.
  */
 export const LARGE_VALUES_TREE = 'values';
 /** The trees that an engine must have. */
@@ -54,6 +54,7 @@ export class OpenStore {
   /** All overlays with the names of their trees. */
   readonly #overlays: readonly (readonly [string, OverlayStore<unknown>])[];
   readonly machine: KvStateMachine;
+  /** Log position of the last durable checkpoint. */
   durable: Position = START;
   readonly #onDamage: () => void;
   #damage: PolderError | null = null;
@@ -132,7 +133,7 @@ export class OpenStore {
   }
 
   /**
-   * Lets the next checkpoint add checksums to about `maxBytes` more of the data that an older program wrote. Returns false if there
+   * Lets the next checkpoint add checksums to about `maxBytes` more of the data that an older release wrote. Returns false if there
    * is nothing to do at the moment. The first call must wait until the members' hashes agree, or damage would get a valid checksum.
    */
   addChecksums(maxBytes: number): boolean {

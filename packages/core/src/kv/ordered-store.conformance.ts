@@ -74,7 +74,7 @@ function add(subjects: StoreUnderTest, key: Uint8Array, value: Uint8Array): void
 function update(subjects: StoreUnderTest, key: Uint8Array, value: Uint8Array): void {
   const expected = modelGet(subjects, key);
   subjects.store.update(key, (previous) => {
-    assert(isSame(previous, expected), 'update shows what was put last');
+    assert(isSame(previous, expected), 'update passes the latest value to its callback');
     return value;
   });
   modelPut(subjects, key, value);
@@ -98,7 +98,7 @@ function remove({ store, model }: StoreUnderTest, key: Uint8Array): void {
   const existed = found !== undefined && equalBytes(found.key, key);
   if (existed) model.splice(at, 1);
   if (existed && model.length % 2 === 0) store.remove(key);
-  else assert(store.delete(key) === existed, 'delete says whether the key was there');
+  else assert(store.delete(key) === existed, 'delete returns whether the key existed');
 }
 
 /** Deletes several adjacent keys, so that the store's structures shrink. */
@@ -107,7 +107,7 @@ function removeRange(subjects: StoreUnderTest, from: Uint8Array): void {
 }
 
 function checkGet(subjects: StoreUnderTest, key: Uint8Array): void {
-  assert(isSame(subjects.store.get(key), modelGet(subjects, key)), 'get gives what was put last');
+  assert(isSame(subjects.store.get(key), modelGet(subjects, key)), 'get returns the latest value');
 }
 
 function checkRange({ store, model }: StoreUnderTest, from: Uint8Array, to: Uint8Array | null, limit: number): void {
@@ -118,7 +118,7 @@ function checkRange({ store, model }: StoreUnderTest, from: Uint8Array, to: Uint
     const some = store.countSome(next, to, limit + 1);
     counted += some.count;
     next = some.next;
-    if (next === null) assert(counted === expected.length, 'the parts of a count add up to the whole');
+    if (next === null) assert(counted === expected.length, 'the partial counts add up to the total');
   }
   for (const direction of ['scan', 'scanBackward'] as const) {
     const wanted = direction === 'scan' ? expected : expected.slice().reverse();

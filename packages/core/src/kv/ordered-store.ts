@@ -23,15 +23,15 @@ export interface OrderedStore<Value> {
   scanBackward(from: Uint8Array, to: Uint8Array | null, visit: Visit<Value>): void;
   /** Returns the number of keys in [from, to). */
   count(from: Uint8Array, to: Uint8Array | null): number;
-  /** Counts about the first `maxCount` keys of [from, to), which bounds the time that it takes. */
+  /** Counts the keys in [from, to), but stops after roughly `maxCount` keys to bound the running time. */
   countSome(from: Uint8Array, to: Uint8Array | null, maxCount: number): PartialCount;
   /** Returns a separate store with the same contents. Both can change afterwards. The caller closes it. */
   snapshot(): OrderedStore<Value>;
   /** Returns a copy like `snapshot`. If only the copy changes from now on, `join` can adopt its changes. */
   fork(): OrderedStore<Value>;
-  /** Atomically adopts the changes of a fork, and closes it. */
+  /** Atomically adopts the changes of a fork, and closes the fork. */
   join(fork: OrderedStore<Value>): void;
-  /** Releases resources other than memory. The store must not be used afterwards; its snapshots still can. */
+  /** Releases resources other than memory. The store must not be used afterwards, but its snapshots remain usable. */
   close(): void;
 }
 

@@ -12,7 +12,7 @@ import { type Direction, MemoryStore, type StoreCursor } from './memory-store.ts
 import type { OrderedStore, PartialCount, Visit } from './ordered-store.ts';
 
 export interface ValueCodec<Value> {
-  /** Encodes into `memory` if it is given, and otherwise into a new buffer. */
+  /** Encodes into `writer` if one is given, and otherwise into a new buffer. */
   encode(value: Value, memory?: ByteWriter): Uint8Array;
   decode(key: Uint8Array, bytes: Uint8Array): Value;
   /** Returns the approximate size of a value in memory. */
@@ -88,7 +88,10 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
     });
   }
 
-  /** Does not search the layers and the tree below, which is most of the cost of writing a new key. */
+  /**
+   * Inserts a key that must not exist. Skips the lookup in the older layers and the tree, which dominates the cost of
+   * writing a new key.
+   */
   add(key: Uint8Array, value: Value): void {
     this.#active.update(key, (old) => {
       assert(old === undefined || old.value === null, 'an added key is new');
@@ -115,6 +118,7 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
     return true;
   }
 
+  /** Deletes a key that must exist. Unlike `delete`, this skips the lookup in the older layers and the tree. */
   remove(key: Uint8Array): void {
     let isBelow = true;
     this.#active.update(key, (old) => {
@@ -151,7 +155,7 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
     return { count: maxCount + this.#countLayers(from, next), next };
   }
 
-  /** Returns how many keys the layers add to the tree's. */
+  /** Returns the layers' net effect on the number of keys in the range. */
   #countLayers(from: Uint8Array, to: Uint8Array | null): number {
     let count = 0;
     for (const layer of [this.#active, ...this.#frozen]) {
@@ -195,7 +199,7 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
   }
 
   /**
-   * Returns the active layer's changes, by key. They are encoded into `memory` when they are iterated, which must
+   * Returns the active layer's changes, by key. They are encoded into `writer` when they are iterated, which must
    * happen before `settled` or `thaw`. Reads of the store still see them.
    */
   freeze(memory?: ByteWriter): Iterable<Change> {
@@ -337,7 +341,7 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
   }
 }
 
-/** Scans several layers as if they were one. If a key is in several layers, the newest one counts. */
+/** Scans several layers as if they were one. If a key is in several layers, the newest layer wins. */
 class LayerCursor<Value> {
   readonly #cursors: readonly StoreCursor<Cell<Value>>[];
   readonly #sign: 1 | -1;

@@ -44,7 +44,7 @@ beforeAll(() => {
 test.each<[string, KvRequest, string]>([
   ['nested transactions', txn(get(1), txn(get(2), txn(get(3, 20)))), 'ok'],
   ['a compacted revision in a nested transaction', txn(get(1), txn(get(2, 9))), 'compacted'],
-  ['the oldest revision that is left', txn(get(2, 10)), 'ok'],
+  ['the oldest retained revision', txn(get(2, 10)), 'ok'],
   ['a future revision in a transaction', txn(get(1, 1_000)), 'futureRevision'],
   ['a future revision in the branch that is not taken', { ...txn(get(1)), failure: [get(1, 1_000)] }, 'ok'],
   ['an unknown lease', { type: 'leaseGet', id: 5n }, 'leaseNotFound'],

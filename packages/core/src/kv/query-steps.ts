@@ -36,7 +36,9 @@ export interface QueryState {
   store: VersionsView;
   leases: LeaseTable;
   readonly auth: AuthTable;
+  /** The agreed rules version (rules.ts). */
   readonly rules: number;
+  /** Cached key counts of ranges. */
   readonly known: CountCache;
   readonly operations: OperationCounts;
 }
@@ -98,7 +100,6 @@ class TxnSteps {
   readonly #state: QueryState;
   #foundBytes = 0;
   #operations = 0;
-  /** Number of ranges that were read. */
   ranges = 0;
 
   constructor(state: QueryState) {

@@ -110,7 +110,7 @@ export class LongQuery {
     this.#steps = steps;
   }
 
-  /** Does the next step. Returns null until the answer is complete. Throws `StateReplaced`. */
+  /** Runs the next step. Returns null until the result is complete. Throws `StateReplaced`. */
   next(): KvResult | null {
     const { done, value } = this.#steps.next();
     return done === true ? value : null;

@@ -76,7 +76,7 @@ const sizes = fc.record({
 });
 
 describe('a range that is read in steps', () => {
-  test('gives the same answer as one that is read in one go, at every revision and with every option (K22)', () => {
+  test('matches a single-step read, at every revision and with every option (K22)', () => {
     fc.assert(
       fc.property(
         fc.constantFrom(1, END_OF_GENERATION),
@@ -103,7 +103,7 @@ describe('a range that is read in steps', () => {
               ...more,
             };
             const expected = machine.query(request);
-            if (expected.type !== 'ok' || expected.response.type !== 'range') throw new Error('a range is answered');
+            if (expected.type !== 'ok' || expected.response.type !== 'range') throw new Error('expected a range response');
             const { kvs, more: hasMore, count } = expected.response;
             expect(readInSteps(machine, request, countCache, size)).toEqual({ kvs, more: hasMore, count });
           }

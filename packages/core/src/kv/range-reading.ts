@@ -57,7 +57,7 @@ export class RangeReading {
     return this.#count !== null || this.problem !== null;
   }
 
-  /** Does the next step. Returns the pairs that it has found, perhaps none. */
+  /** Runs the next step, and returns the pairs found, if any. */
   next(view: VersionsView): readonly KeyValue[] {
     const pairs = this.#pairs?.isDone === false ? this.#pairs.next(view) : NO_PAIRS;
     // Counting gets a separate step, unless nothing is left to count.

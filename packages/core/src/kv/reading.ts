@@ -82,7 +82,7 @@ export class VersionReader {
   }
 
   /**
-   * Returns the versions that were current at `revision` and have ended since, ordered by key. Each key has at most
+   * Returns the versions that were current at `revision` and have since been superseded, ordered by key. Each key has at most
    * one.
    */
   #findSupersededAfter(view: VersionsView, revision: number, from: Uint8Array, to: Uint8Array | null): Version[] {
@@ -92,7 +92,7 @@ export class VersionReader {
       const end = to === null ? beforeGeneration(generation + 1) : beforeRevisions(generation, to);
       view.past.scan(beforeRevisions(generation, from), end, (_, version) => {
         // Compacted versions are not charged, so that a read costs the same on all members, however far their
-        // compaction has got.
+        // compaction has progressed.
         if (isCompacted(version, view.compacted)) return true;
         this.#charge(version);
         if (version.modRevision <= revision && version.endRevision > revision) found.push(version);

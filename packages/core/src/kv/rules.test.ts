@@ -98,7 +98,7 @@ describe('the rules version', () => {
     expect(() => open(storage, 0)).toThrow(unsupportedError);
   });
 
-  it('from version 2 on, the state includes the members of the registers (K23)', () => {
+  it('from version 2 on, the state includes the registers’ membership (K23)', () => {
     const configuration = encodeConfiguration(initialConfiguration([2, 3]));
     const epochChange = encodeEpochChange({ epoch: 0, first: [1, 2, 3], voting: [1, 2, 3] });
     const fill = <M extends Machine>(machine: M): M => {

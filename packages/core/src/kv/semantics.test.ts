@@ -37,7 +37,7 @@ function del(name: string, end = ''): KvRequest & RequestOp {
 function range(name: string, end = '', more: Partial<RangeRequest> = {}) {
   const result = machine.query({ type: 'range', key: key(name), rangeEnd: utf8(end), ...more });
   if (result.type === 'error') return { error: result.code };
-  if (result.response.type !== 'range') throw new Error('a range answers with a range');
+  if (result.response.type !== 'range') throw new Error('expected a range response');
   const { kvs, more: isMore, count, header } = result.response;
   return { keys: kvs.map((kv) => text(kv.key)), kvs, more: isMore, count, revision: header.revision };
 }
@@ -48,7 +48,7 @@ function txn(success: RequestOp[], compare: Compare[] = [], failure: RequestOp[]
 
 function succeeds(compare: Compare): boolean {
   const result = machine.query({ type: 'txn', compare: [compare], success: [], failure: [] });
-  if (result.type === 'error' || result.response.type !== 'txn') throw new Error('a compare answers');
+  if (result.type === 'error' || result.response.type !== 'txn') throw new Error('expected a txn response');
   return result.response.succeeded;
 }
 
@@ -102,7 +102,7 @@ describe('ranges', () => {
     expect(range('c', 'a')).toMatchObject({ keys: [], count: 0, more: false });
   });
 
-  test('count ignores the limit and the revision filters; more respects the filters', () => {
+  test('`count` ignores the limit and the revision filters; `more` respects the filters', () => {
     expect(range('a', 'z', { limit: 2 })).toMatchObject({ keys: ['a', 'b'], count: 3, more: true });
     expect(range('a', 'z', { limit: 3 })).toMatchObject({ count: 3, more: false });
     expect(range('a', 'z', { limit: 2, maxModRevision: 3 })).toMatchObject({ keys: ['a', 'b'], count: 3, more: false });
@@ -160,7 +160,7 @@ test('at an old revision each key appears once, in its newest version of that ti
 });
 
 describe('compaction', () => {
-  test('reading at exactly the compacted revision succeeds; below it and in the future are errors (K5)', () => {
+  test('a read at the compacted revision succeeds; older and future revisions are errors (K5)', () => {
     for (const value of ['1', '2', '3']) put('a', value);
     expect(apply({ type: 'compact', revision: 3 })).toMatchObject({ response: { header: { revision: 4 } } });
     expect(range('a', '', { revision: 3 }).kvs).toMatchObject([{ value: utf8('2') }]);

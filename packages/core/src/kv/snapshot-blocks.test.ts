@@ -11,7 +11,7 @@ function read(...blocks: readonly Uint8Array[]): number[] {
   return contents;
 }
 
-test('blocks are read in their order, and rejected if one is missing or repeated', () => {
+test('blocks are read in order, and a missing or duplicate block is rejected', () => {
   expect(read(first.block, second.block)).toEqual([1, 2, 3, 4, 5, 6]);
   expect(() => read(second.block)).toThrow('checksum');
   expect(() => read(first.block, first.block)).toThrow('checksum');

@@ -7,7 +7,7 @@ const HEADER_BYTES = 8;
 /** A sanity limit, many times the maximum size of a request. */
 const MAX_CONTENT_BYTES = 64 * 1024 * 1024;
 
-/** Returns the block, and the checksum for the next one. */
+/** Returns the block, and the running checksum to pass as `previousCrc` for the next block. */
 export function encodeBlock(
   content: Uint8Array,
   previousCrc: number,

@@ -65,9 +65,9 @@ describe('inspecting a snapshot', () => {
   });
 });
 
-// `KvSnapshotFounder` rewrites a snapshot so that a new cluster can be bootstrapped from it.
+// `KvSnapshotRestorer` rewrites a snapshot so that a new cluster can be bootstrapped from it.
 describe('a snapshot for a new cluster', () => {
-  it('can skip the old cluster’s later revisions, forcing clients that saw one to read again (K16)', () => {
+  it('can skip ahead in revisions, forcing the old cluster’s clients to read again (K16)', () => {
     const machine = createUsedMachine();
     apply(machine, { type: 'leaseGrant', id: 7n, ttlSeconds: 60 });
     apply(machine, { type: 'put', key: utf8('leased'), value: utf8('x'), lease: 7n });

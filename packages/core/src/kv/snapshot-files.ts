@@ -48,6 +48,7 @@ export class KvSnapshotInspector implements Sink {
     this.#stage = this.#machine.stageSnapshot();
   }
 
+  /** Whether the complete snapshot has been received. */
   get whole(): boolean {
     return this.#stage.whole;
   }
@@ -95,6 +96,7 @@ export class KvSnapshotFounder implements Sink {
     this.#skippedRevisions = skippedRevisions;
   }
 
+  /** Whether the complete snapshot has been received. */
   get whole(): boolean {
     return this.#blocks.isEmpty && this.#target.whole;
   }

@@ -37,7 +37,7 @@ function readSnapshot(machine: KvStateMachine, maxBytes: number): Uint8Array {
 }
 
 describe('a snapshot of the key-value state', () => {
-  it('equal states give equal snapshot bytes, whatever the size of the transferred pieces (R17, K15)', () => {
+  it('equal states give equal snapshot bytes, whatever the size of the transferred chunks (R17, K15)', () => {
     const machine = createFilledMachine();
     const bytes = readSnapshot(machine, 1_000_000);
     for (const maxBytes of [7, 1_000, 32_768, 40_000]) expect(readSnapshot(machine, maxBytes)).toEqual(bytes);
@@ -50,13 +50,13 @@ describe('a snapshot of the key-value state', () => {
     expect(readSnapshot(other, 5_000)).toEqual(bytes);
   });
 
-  it('is read in pieces of the requested size, except for the last (K15)', () => {
+  it('is read in chunks of the requested size, except for the last (K15)', () => {
     const sizes = [...readPieces(createFilledMachine().openSnapshot(), 10_000)].map((piece) => piece.length);
     expect(sizes.slice(0, -1).every((size) => size === 10_000)).toBe(true);
     expect(sizes.length).toBeGreaterThan(5);
   });
 
-  it('has the state at the moment when it was opened, even if the state changes later (R17, K15)', () => {
+  it('captures the state as of its opening, even if the state changes later (R17, K15)', () => {
     const machine = createFilledMachine();
     const before = readSnapshot(machine, 50_000);
     const source = machine.openSnapshot();
@@ -109,7 +109,7 @@ describe('a snapshot of the key-value state', () => {
     );
   });
 
-  it('can be saved and loaded between two pieces, by sender and receiver (K15)', () => {
+  it('can be saved and loaded mid-transfer, by sender and receiver (K15)', () => {
     const machine = createFilledMachine();
     const bytes = readSnapshot(machine, 1_000_000);
     for (const offset of [0, 5, 20_000, 90_000, bytes.length]) {

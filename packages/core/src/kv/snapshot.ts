@@ -1,10 +1,10 @@
 /**
- * Writes and reads the KV state as a stream of blocks, piece by piece. The same state always gives the same bytes.
+ * Writes and reads the KV state as a stream of blocks, incrementally. The same state always gives the same bytes.
  *
  *   first    format, rules version if above 0, applied index, configuration, sessions, users and roles, revision,
- *            compacted + 1, the numbers of leases, current versions and past versions, and from version 2 of the
- *            rules on the members of the registers
- *   others   leases, then current versions, then past versions, each in order and never divided between blocks
+ *            compacted + 1, the numbers of leases, current versions and past versions, and (since rules version 2)
+ *            the registers' membership
+ *   others   leases, then current versions, then past versions, each in order and never split across blocks
  */
 import { assert } from '../base/assert.ts';
 import { ByteReader, ByteWriter, EMPTY_BYTES } from '../base/bytes.ts';
@@ -25,7 +25,7 @@ import type { Version } from './version.ts';
 import type { StagedVersions, VersionsView } from './versioned-store.ts';
 
 const FORMAT = 6;
-/** A block ends after the item that reaches this size. */
+/** A block ends with the first item that brings it to at least this size. */
 const BLOCK_BYTES = 32 * 1024;
 /** Maximum initial buffer size for a piece. A small state reserves only `ITEM_BYTES` per item. */
 const PIECE_BYTES = 512 * 1024;
@@ -189,6 +189,7 @@ export class KvSnapshotStage implements SnapshotStage {
     this.#install = install;
   }
 
+  /** Whether the complete snapshot has been received. */
   get whole(): boolean {
     const remaining = this.#remainingLeases + this.#remainingCurrent + this.#remainingPast;
     return this.#staged !== null && remaining === 0 && this.#blocks.isEmpty;

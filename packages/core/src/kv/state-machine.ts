@@ -46,7 +46,7 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
   readonly #state: KvState;
   readonly #rules: RulesVersion;
   readonly #countCache = new CountCache();
-  /** The deletion in progress for the next entry, if that deletes many keys. */
+  /** The deletion in progress for the next entry, if that entry deletes many keys. */
   #pendingDeletion: { readonly index: number; readonly deletion: LongDeletion } | null = null;
   #sessions = new SessionTable();
   #appliedIndex = 0;

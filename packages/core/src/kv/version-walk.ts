@@ -9,7 +9,7 @@ import type { VersionsView } from './versioned-store.ts';
 
 /** After scanning this many non-matching versions of one key, the walk seeks directly to the right one. */
 const SEEK_THRESHOLD = 8;
-/** A past version counts as one more version for each multiple of this size. */
+/** Reading a past version costs one unit, plus one unit per this many bytes. */
 const LARGE_BYTES = 1_024;
 
 export class VersionWalk {
@@ -40,7 +40,7 @@ export class VersionWalk {
     return { from: this.#from, to: this.#isDone ? this.#from : this.#to };
   }
 
-  /** Returns about `maxCount` of the next versions, or fewer. An empty result does not mean that there are no more. */
+  /** Returns the next versions, up to about `maxCount`. The result can be empty before the end, so check `isDone`. */
   next(view: VersionsView, maxCount = this.#stepSize.versions): Version[] {
     if (this.#isDone) return [];
     const limit = Math.min(maxCount, this.#stepSize.versions);

@@ -25,8 +25,8 @@ export interface Version {
 }
 
 /**
- * `current` holds the newest version of each existing key, by key. `past` holds all other versions and tombstones, by
- * the keys of past-key.ts.
+ * `current` holds the newest version of each existing key, indexed by that key. `past` holds all other versions and
+ * tombstones, indexed by the composite keys defined in past-key.ts.
  */
 export interface VersionStores {
   readonly current: OrderedStore<Version>;
@@ -46,7 +46,7 @@ export const LARGE_VALUE_PLACEHOLDER = new Uint8Array(0);
 
 const TOMBSTONE = 0;
 const VALUE = 1;
-/** The kind of a value that is preceded by its lease id. */
+/** Kind byte of a version that has a lease. The lease ID precedes the value. */
 const LEASED_VALUE = 2;
 /** Flag in the kind byte for a version whose value is in the large-value store. */
 const LARGE_VALUE_FLAG = 4;
@@ -134,6 +134,6 @@ function sizeOf(version: Version): number {
 function malformedError(): PolderError {
   return new PolderError(
     'MalformedBytes',
-    'The store has a version of unknown kind. Another version of Polder may have written it.',
+    'The store has a version of unknown kind. Another release of Polder may have written it.',
   );
 }

@@ -51,12 +51,12 @@ export class VersionedStore implements VersionsView {
   readonly #reader = new VersionReader();
   /** For metrics only: it is not part of the state. */
   readonly operations: OperationCounts = { range: 0, put: 0, deleteRange: 0, txn: 0 };
-  /** Receives every change, or null if there are no watches. */
+  /** Records every change for the watches. Null if there are no watches. */
   #recentChanges: RecentChanges | null = null;
   /** In a fork, the changes that `join` has to report. */
   #unreported: Version[] | null = null;
 
-  /** `createStores` returns the first two stores, and two empty ones for each `stage`. */
+  /** `createStores` is called once for the initial stores, and once per `stage` call for a pair of empty stores. */
   constructor(createStores: () => VersionStores = storesInMemory, compaction = new Compaction()) {
     this.#compaction = compaction;
     this.#createStores = createStores;
@@ -117,6 +117,7 @@ export class VersionedStore implements VersionsView {
     return this.#current.get(key);
   }
 
+  /** Returns the current version of a key that must exist. */
   existing(key: Uint8Array): Version {
     return defined(this.get(key), 'the key exists');
   }
@@ -219,9 +220,7 @@ export class VersionedStore implements VersionsView {
     assert(Number.isSafeInteger(this.#revision), 'revisions stay safe integers');
   }
 
-  /**
-   * Makes revisions before `revision` unreadable. The versions that no later revision needs are then removed in steps.
-   */
+  /** Makes revisions before `revision` unreadable. The obsolete versions are then removed incrementally. */
   compact(revision: number): void {
     assert(this.#changeCount === 0, 'no compaction inside a transaction');
     assert(

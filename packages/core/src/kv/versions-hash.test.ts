@@ -67,7 +67,7 @@ describe('the hash of all versions up to a revision (K18)', () => {
     expect(new Set(histories.map((requests) => computeHash(machineAfter(...requests)))).size).toBe(histories.length);
   });
 
-  it('does not depend on the size of the pieces that are read', () => {
+  it('does not depend on how many bytes each step reads', () => {
     const machine = machineAfter(...HISTORY);
     for (const maxBytes of [1, 100, 200]) expect(computeHash(machine, 6, maxBytes)).toBe(computeHash(machine, 6));
   });

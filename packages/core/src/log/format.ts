@@ -99,8 +99,8 @@ export interface LogRules {
   /** Whether a batch is undamaged. */
   readonly checksumHolds: (stored: number, computed: number) => boolean;
   /**
-   * Whether the damaged bytes had been durable, as opposed to a torn tail. `proofOffset` is the offset of a later batch
-   * that proves it, or null (L3).
+   * Whether the damage is corruption of durable bytes rather than a torn tail. `proofOffset` is the offset of a later
+   * batch that proves the bytes were durable, or null (L3).
    */
   readonly isCorruptMiddle: (proofOffset: number | null) => proofOffset is number;
 }

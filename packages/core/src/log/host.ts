@@ -36,7 +36,7 @@ type WorldInput =
 type CommonEvent = { readonly type: 'tick' } | { readonly type: 'persisted'; readonly mark: Mark };
 
 /**
- * The owner calls `start` once, passes on frames and disk results, and then calls `turn` to run one iteration. It saves
+ * The owner calls `start` once, forwards frames and disk results, and then calls `turn` to run one iteration. It saves
  * the host only between iterations. A subclass creates the replica with `outbox`, and passes events to it in `step`.
  */
 export abstract class JournalHost<Event, Effect, Request = never> extends Archived {
@@ -100,6 +100,7 @@ export abstract class JournalHost<Event, Effect, Request = never> extends Archiv
   protected abstract onRequest(request: Request): void;
   /** Ends an iteration. An implementation calls `drain` and writes the journal. */
   protected abstract endTurn(): void;
+  /** Executes one effect of the replica. */
   protected abstract carryOut(effect: Effect): void;
   /** Settles the requests in flight before `onStopped` is called. */
   protected onFailed(_error: Error): void {}

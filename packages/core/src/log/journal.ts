@@ -32,6 +32,7 @@ const TERM = 1;
 interface HeldFrame {
   readonly to: number;
   readonly frame: Uint8Array;
+  /** The write sequence number that must be durable before the frame is sent. */
   readonly after: Mark;
 }
 
@@ -134,7 +135,7 @@ export class Journal extends Archived {
     this.#group.records.push({ type: 'directory', member, directory });
   }
 
-  /** Compacts the log through `index`. The most recent records must contain the whole state up to it. */
+  /** Compacts the log through `index`. The most recent records must contain the whole state up to that index. */
   beginAfter(index: number): void {
     this.#group.records.push({ type: 'snapshot', index, term: TERM, file: '' });
   }

@@ -33,7 +33,7 @@ class Machine {
   }
 
   step(): void {
-    const { token, operation } = defined(this.#queue.shift(), 'something is under way');
+    const { token, operation } = defined(this.#queue.shift(), 'an operation is in flight');
     this.done.push(operation);
     expect(this.log.onDisk(token, this.disk.execute(operation))).toBe(true);
   }
@@ -234,7 +234,7 @@ describe('corruption before the last batch (R20)', () => {
             expect(message).toMatch(/log-\d+\.wal at byte \d+ .*--replace/);
             rejections++;
           } else if (code === '') {
-            // Damage in the last batch looks like a torn end. Everything before it must still be there.
+            // Damage in the last batch looks like a torn tail. Everything before it must still be there.
             expect(indexes(defined(recovered ?? undefined, 'opened'))).toEqual(upTo(7));
           }
         }
@@ -243,7 +243,7 @@ describe('corruption before the last batch (R20)', () => {
     });
   }
 
-  it('a damaged tail is rejected if the next segment exists, even if that one is torn (R20, L4)', () => {
+  it('a damaged tail is rejected if another segment follows, even a torn segment (R20, L4)', () => {
     const machine = new Machine(new SimulatedDisk(), 10_000);
     machine.open();
     machine.write(1, entry(1));
@@ -437,8 +437,8 @@ describe('random writes and crashes', () => {
 });
 
 /**
- * The model is the list of all batches. After a crash the log must have the first k of them, at least the persisted
- * ones.
+ * The model is the list of all batches. After a crash the log must hold a prefix of that list that includes every
+ * persisted batch.
  */
 function runRandom(seed: number): void {
   const random = seededRandom(seed);
@@ -519,7 +519,7 @@ describe('a saved log', () => {
           log.save(reopened);
           expect(reopened.finish()).toEqual(saved);
         }
-        const next = defined(queue.shift(), 'something is under way');
+        const next = defined(queue.shift(), 'an operation is in flight');
         expect(log.onDisk(next.token, disk.execute(next.operation))).toBe(true);
       }
       expect(log.recovered?.boot).toBe(2);

@@ -2,7 +2,7 @@
  * The write-ahead log. It is a pure state machine that submits disk operations and learns of their results by token.
  *
  *   closed ──open()──► opening: list → size, read, check each segment → truncate the torn tail → write boot + 1 ──► open
- *   open ──write()──► busy: [roll: new segment, sync, sync directory] append, sync ──► open, `persisted` moves
+ *   open ──write()──► busy: [roll: new segment, sync, sync directory] append, sync ──► open, `persisted` advances
  *   any ──an I/O error, damage before the end──► failed permanently: nothing is retried (zoo rule R24)
  */
 import { assert, defined, unreachable } from '../base/assert.ts';
@@ -45,7 +45,7 @@ import { corruptLogError, Recovery, SEGMENT, type Segment } from './recovery.ts'
 export const REPLACE_MEMBER =
   'Keep a copy of its data directory and check the disk. Then start the member once with "polder serve --replace", or ' +
   'let a new one take its place with "polder member replace NAME". With an embedded state machine or database, use membership.remove and membership.add instead. ' +
-  'A member that is alone, or runs PBFT, ' +
+  'A member of a single-member or PBFT cluster ' +
   'cannot be replaced: create a new cluster from a backup with "polder snapshot restore".';
 
 const SEGMENT_BYTES = 16 * 1024 * 1024;
@@ -185,7 +185,7 @@ export class Log extends Archived {
   write(records: readonly LogRecord[], mark: Mark): void {
     assert(this.#state === 'open' && !this.busy, 'a log writes when open, one batch at a time');
     assert(records.length > 0, 'a batch holds at least one record');
-    assert(mark >= this.#persisted, 'marks never fall');
+    assert(mark >= this.#persisted, 'write sequence numbers never decrease');
     this.#pendingMark = mark;
     this.#begin('write', this.#prepareBatch(records, mark));
   }
@@ -196,7 +196,7 @@ export class Log extends Archived {
    */
   compact(throughIndex: number): void {
     assert(this.#state === 'open', 'only an open log compacts');
-    assert(throughIndex <= this.#durableSnapshotIndex, 'entries go only after a durable snapshot record covers them');
+    assert(throughIndex <= this.#durableSnapshotIndex, 'entries are removed only after a durable snapshot record covers them');
     this.#compactThrough = Math.max(this.#compactThrough, throughIndex);
     this.#removeOldest();
   }
@@ -232,13 +232,13 @@ export class Log extends Archived {
     const purpose = this.#purpose;
     switch (purpose) {
       case 'list':
-        assert(result.type === 'names', 'a list gives names');
+        assert(result.type === 'names', 'a list operation returns names');
         return this.#onListed(result.names);
       case 'size':
-        assert(result.type === 'size', 'a size gives a size');
+        assert(result.type === 'size', 'a size operation returns a size');
         return this.#onSize(result.sizeBytes);
       case 'read':
-        assert(result.type === 'bytes', 'a read gives bytes');
+        assert(result.type === 'bytes', 'a read operation returns bytes');
         return this.#onRead(result.bytes);
       case 'repair':
         return this.#onRepaired();
@@ -260,7 +260,7 @@ export class Log extends Archived {
     }
     this.#unreadSegments.sort((a, b) => a - b);
     for (let i = 1; i < this.#unreadSegments.length; i++) {
-      const expected = defined(this.#unreadSegments[i - 1], 'inside the list') + 1;
+      const expected = defined(this.#unreadSegments[i - 1], 'index in bounds') + 1;
       if (this.#unreadSegments[i] !== expected)
         return this.#fail(corruptLogError(expected, 0, 'is missing, yet later segments exist'));
     }
@@ -346,7 +346,7 @@ export class Log extends Archived {
   #onWritten(): void {
     this.#finishBatch();
     this.#durableSnapshotIndex = this.#hardState.snapshotIndex;
-    assert(this.#pendingMark >= this.#persisted, 'marks never fall');
+    assert(this.#pendingMark >= this.#persisted, 'write sequence numbers never decrease');
     this.#persisted = this.#pendingMark;
     if (this.#compactThrough > 0) this.#removeOldest();
   }
@@ -390,7 +390,8 @@ export class Log extends Archived {
   }
 
   /**
-   * Returns the buffer for the next batch. If the previous batch made it grow, it is replaced to release the memory.
+   * Returns the buffer for the next batch. A buffer that the previous batch enlarged is replaced, to release the
+   * memory.
    */
   #reuseBuffer(): ByteWriter | null {
     if (this.#batchBuffer !== null && this.#batchBuffer.capacity > BATCH_BUFFER_BYTES)
@@ -409,8 +410,8 @@ export class Log extends Archived {
   }
 
   /**
-   * Removes one segment at a time, and the next only after that removal is durable, so that a crash cannot leave a gap
-   * between segments.
+   * Removes segments one at a time, waiting for each removal to be durable, so that a crash cannot leave a gap between
+   * segments.
    */
   #removeOldest(): void {
     const oldest = this.#segments[0];

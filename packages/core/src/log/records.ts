@@ -1,4 +1,4 @@
-/** The records of a batch, and the hard state that follows from them. */
+/** The records of a batch, and the hard state derived from them. */
 import { unreachable } from '../base/assert.ts';
 import { type ByteReader, type ByteWriter, encoded } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
@@ -70,6 +70,7 @@ export class HardState extends Archived {
   snapshotIndex = 0;
   snapshotTerm = 0;
   snapshotFile = '';
+  /** Whether enough peers have bound this member's data directory for the member to vote. */
   registered = false;
   directories = new Map<number, number>();
 

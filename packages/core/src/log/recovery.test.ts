@@ -59,7 +59,7 @@ const corruptLogWith = (text: string) =>
   expect.objectContaining({ code: 'CorruptLog', message: expect.stringContaining(text) });
 
 describe('recovery rejects', () => {
-  test('a segment that lost whole batches before the next one', () => {
+  test('a non-final segment that has lost whole batches from its end', () => {
     const first = new SegmentBuilder().add(entry(1));
     const shortened = first.bytes;
     const second = new SegmentBuilder(first.add(entry(2))).add(entry(3));
@@ -69,13 +69,13 @@ describe('recovery rejects', () => {
 
   test('a segment whose hard state lacks the previous segment’s vote', () => {
     const first = new SegmentBuilder().add({ type: 'vote', term: 2, votedFor: 3 });
-    expect(() => recover(first.bytes, new SegmentBuilder(first).bytes)).toThrow(corruptLogWith('another state'));
+    expect(() => recover(first.bytes, new SegmentBuilder(first).bytes)).toThrow(corruptLogWith('differs from the final state'));
   });
 
   test('a gap between batches', () => {
     const segment = new SegmentBuilder().add(entry(1));
     segment.ordinal++;
-    expect(() => recover(segment.add(entry(2)).bytes)).toThrow(corruptLogWith('batch 4 where 3 belongs'));
+    expect(() => recover(segment.add(entry(2)).bytes)).toThrow(corruptLogWith('batch 4 where 3 was expected'));
   });
 
   test('a gap between entries', () => {
@@ -84,7 +84,7 @@ describe('recovery rejects', () => {
 
   test('an unknown record in the last batch, instead of truncating it as a torn write', () => {
     expect(() => recover(new SegmentBuilder().add(entry(1), 'garbage').bytes)).toThrow(
-      corruptLogWith('cannot be understood'),
+      corruptLogWith('cannot be decoded'),
     );
   });
 

@@ -171,7 +171,7 @@ export class Recovery extends Archived {
         throw corruptLogError(
           batch.segment,
           batch.offset,
-          'begins with another state than the segment before it ends with',
+          'begins with a state that differs from the final state of the previous segment',
         );
       }
     }
@@ -204,7 +204,7 @@ export class Recovery extends Archived {
       throw corruptLogError(
         batch.segment,
         batch.offset,
-        `holds batch ${batch.ordinal} where ${this.ordinal + 1} belongs`,
+        `holds batch ${batch.ordinal} where ${this.ordinal + 1} was expected`,
       );
     }
     this.ordinal = batch.ordinal;
@@ -218,7 +218,7 @@ export class Recovery extends Archived {
         throw corruptLogError(
           batch.segment,
           batch.offset,
-          `holds entry ${entry.index}, but the one before it is missing`,
+          `holds entry ${entry.index}, but the preceding entry is missing`,
         );
       }
       while (this.#entries.length > keepCount) this.#entries.pop();
@@ -248,13 +248,13 @@ export class Recovery extends Archived {
       decode();
     } catch (error) {
       if (!(error instanceof PolderError) || error.code !== 'MalformedBytes') throw error;
-      throw corruptLogError(batch.segment, batch.offset, `cannot be understood: ${error.message}`);
+      throw corruptLogError(batch.segment, batch.offset, `cannot be decoded: ${error.message}`);
     }
   }
 }
 
 export function corruptLogError(segment: number, offset: number, problem: string): PolderError {
-  assert(segment > 0 && offset >= 0, 'a corrupt place must exist');
+  assert(segment > 0 && offset >= 0, 'the position of the corruption is valid');
   return new PolderError(
     'CorruptLog',
     `${segmentName(segment)} at byte ${offset} ${problem}. The member does not start, because acknowledged writes could ` +

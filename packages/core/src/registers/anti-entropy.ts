@@ -77,7 +77,7 @@ interface PendingCollection {
 
 const PENDING_COLLECTION = record<PendingCollection>({ target: VECTOR_CLOCK, tombstones: list(COLLECTED_TOMBSTONE) });
 
-/** Call `follow` after every membership change, and after starting in an epoch above 0. */
+/** Call `onMembershipChanged` after every membership change, and after starting in an epoch above 0. */
 export class AntiEntropy extends Archived {
   readonly #context: RegistersContext;
   readonly #onDurable: OnDurable;
@@ -105,7 +105,8 @@ export class AntiEntropy extends Archived {
   }
 
   /**
-   * Resets the peer state for a new epoch. This member must announce itself to each peer again, then catch up from it.
+   * Resets the peer state for a new epoch. This member must announce itself to each peer again, then catch up from that
+   * peer.
    */
   follow(): void {
     const { peers, now, store } = this.#context;
@@ -142,7 +143,10 @@ export class AntiEntropy extends Archived {
     return this.#context.peers.filter((id) => this.#peer(id).heardUs + timing.awayUs <= now.monotonicUs);
   }
 
-  /** Returns a staleness bound: this member has every write older than this. Returns null if the bound is unknown. */
+  /**
+   * Returns a staleness bound: this member has every write older than the returned age. Returns null if the bound is
+   * unknown.
+   */
   stalenessMs(): number | null {
     let oldestUs = this.#context.now.monotonicUs;
     for (const { lastCaughtUpUs } of this.#peers.values()) {

@@ -44,7 +44,7 @@ export class Audit extends Archived {
     if (this.#nextUs > now.monotonicUs || peers.length === 0) return;
     this.#nextUs = now.monotonicUs + timing.auditUs;
     if (!rules.exchanges) return;
-    const peer = defined(peers[this.#peerIndex++ % peers.length], 'a turn names a peer');
+    const peer = defined(peers[this.#peerIndex++ % peers.length], 'peer index in bounds');
     const ranges = [checksumRange(this.#currentByTag(), { from: HYBRID_TIME_ZERO, to: null })];
     this.#context.send(peer, { type: 'audit', collected: this.#context.store.collectedThrough, ranges });
   }
@@ -189,7 +189,7 @@ function checksumRange(versions: readonly Version[], range: TimeRange): RangeSum
   return { from: range.from, to: range.to, count, sum };
 }
 
-/** Divides a range into parts with about the same number of versions. Versions of the same time stay together. */
+/** Divides a range into parts with about the same number of versions. Versions with the same timestamp stay together. */
 function splitRange(versions: readonly Version[], range: TimeRange): TimeRange[] {
   const parts: TimeRange[] = [];
   let { from } = range;

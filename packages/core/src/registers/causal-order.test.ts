@@ -75,7 +75,7 @@ test('a restarted member still gives a write a later tag than its cause (REG3, G
   expect(sessions.write(1, 2, 'effect', 'a').time.physicalMs).toBeGreaterThanOrEqual(cause.time.physicalMs);
 });
 
-test('a strong write on a member with a skewed clock gets a later tag than all its session has seen (REG3, REG10)', () => {
+test('a strong write’s tag exceeds every tag its session has seen, despite skew (REG3, REG10)', () => {
   const cluster = new RegistersCluster(3);
   const sessions = new Sessions(cluster);
   const cause = sessions.write(1, 1, 'cause', 'a');

@@ -267,7 +267,7 @@ describe('the log of the registers', () => {
         restored.disk.load(new ByteReader(writer.finish()));
         restored.runUntilIdle();
         for (const [key, id] of acknowledged)
-          expect(Number(restored.read(key)), `seed ${seed} life ${incarnation} ${key}`).toBeGreaterThanOrEqual(id);
+          expect(Number(restored.read(key)), `seed ${seed} incarnation ${incarnation} ${key}`).toBeGreaterThanOrEqual(id);
       }
     }
     expect(checkpoints).toBeGreaterThan(500);

@@ -28,8 +28,8 @@ interface Offsets {
 const MOMENT = record<Moment>({ monotonicUs: varint, wallMs: varint });
 
 /**
- * Measures clock skew. Call `onRequest` when a request is sent. The request carries the current `wallMs`, by which
- * `onAnswered` matches the response.
+ * Measures clock skew. Call `onRequestSent` when a request is sent. The request carries the current `wallMs`, which
+ * `onResponse` uses to match the response to it.
  */
 export class ClockSkewMonitor extends Archived {
   #options: ClockSkewOptions;

@@ -47,7 +47,7 @@ describe('a member whose wall clock differs too much from the others', () => {
     const write = cluster.write(1, 'x', 'b', 'strong');
     expect(cluster.runAndGetOutcome(write)).toBe('written at strong');
     const [first, second] = [cluster.answers.get(before), cluster.answers.get(write)];
-    if (first?.type !== 'written' || second?.type !== 'written') throw new Error('both were written');
+    if (first?.type !== 'written' || second?.type !== 'written') throw new Error('expected both writes to succeed');
     const { physicalMs, logical } = first.tag.time;
     expect(second.tag.time).toEqual({ physicalMs, logical: logical + 1 });
     expect(cluster.runAndGetOutcome(cluster.read(3, 'x', 'strong'))).toBe('b');

@@ -335,7 +335,7 @@ export class Coordinator extends Archived {
     const votes = countableReplies(this.#context, operation);
     if (!this.#isMajority(operation, votes.length + ownVote)) return;
     const { request } = operation;
-    assert(request.type !== 'writeSibling' && request.type !== 'readSiblings', 'one member serves siblings alone');
+    assert(request.type !== 'writeSibling' && request.type !== 'readSiblings', 'sibling requests are served locally');
     if (request.type === 'range') return this.#ranges.onPages(operation, request, votes);
     if (request.type === 'write') {
       const floor = votes.reduce<Tag | null>((highest, { floor: tag }) => laterTag(highest, tag), null);
@@ -350,7 +350,7 @@ export class Coordinator extends Archived {
       return this.#respondToRead(operation, newest, participantIds(this.#context, votes));
     }
     this.#context.counters.readRepairs++;
-    this.#store(operation, defined(newest ?? undefined, 'members can only disagree about a version'));
+    this.#store(operation, defined(newest ?? undefined, 'if members disagree, at least one has a version'));
   }
 
   #readRangeKey(range: Operation, newest: Version): void {
@@ -454,7 +454,7 @@ export class Coordinator extends Archived {
     this.#fail(operation, 'Contended');
   }
 
-  // ── time limits and answers ───────────────────────────────────────────────────────────────────────────────
+  // ── timeouts and responses ───────────────────────────────────────────────────────────────────────────────
 
   tick(): void {
     const { monotonicUs } = this.#context.now;

@@ -116,7 +116,7 @@ const POSITION_BYTES = 8;
  * Reads the store as it was at one moment, piece by piece, while the store keeps changing. Before a key changes, the
  * store hands its old content to `savePreimage`. So no step has to copy the whole store.
  *
- *   feed   ├── read ──┤◄── position ── unread, or changed since and kept ──► end ├── changed since ──┤
+ *   feed   ├── read ──┤◄── position ── unread, or saved as a preimage ──► end ├── changed since ──┤
  */
 export class Checkpoint extends Archived {
   /** The store's metadata, or null once it has been read. */

@@ -37,7 +37,7 @@ describe('a failing registers host', () => {
     expect(machine.host.status()).toMatchObject({ phase: 'failed', failure });
   });
 
-  it('responds to requests that arrive in the same iteration as the failure, before or after it', () => {
+  it('responds to every request that arrives in the same iteration as the failure', () => {
     const machine = startMachine();
     machine.runUntilIdle();
     machine.write(1, 'k', 'lost');
@@ -50,7 +50,7 @@ describe('a failing registers host', () => {
     expect([1, 2, 3].map((id) => machine.answers.get(id)?.type)).toEqual(['Unknown', 'Unknown', 'NotApplied']);
   });
 
-  it('does not run with a damaged log, and says which file is damaged, where, and what to do (R20)', () => {
+  it('refuses to start with a damaged log, and reports the file, offset and remedy (R20)', () => {
     const machine = startMachine();
     machine.runUntilIdle();
     for (let i = 1; i <= 9; i++) {
@@ -70,7 +70,7 @@ describe('a failing registers host', () => {
     expect(restarted.answers.get(2)).toMatchObject({ type: 'NotApplied', code: 'Failed' });
   });
 
-  it('does not run with a log that contains unknown records', () => {
+  it('refuses to start with a log that contains unknown records', () => {
     const disk = new SimulatedDisk();
     const queue: (() => void)[] = [];
     let token = 0;

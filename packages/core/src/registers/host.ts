@@ -58,7 +58,7 @@ const MAX_EPOCHS = 2 ** 16;
 const CHECKPOINT = record({ at: varint, count: varint });
 
 /**
- * Runs one member's registers without a server. Call `start`, then `request` and `turn`; each answer arrives at `onAnswer` with the id of
+ * Runs one member's registers without a server. Call `start`, then `request` and `turn`; each response arrives at `onAnswer` with the id of
  * its request. The option `directory` is a random number that the caller creates once and stores with the data directory.
  */
 export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Request> {
@@ -184,7 +184,7 @@ export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Re
         return this.#scheduler.onLogged(command.length);
       }
       case 'answer':
-        assert(effect.after <= this.journal.persisted, 'an answer leaves after its records are durable');
+        assert(effect.after <= this.journal.persisted, 'a response is sent only after its records are durable');
         return this.#options.onAnswer(effect.id, effect.outcome);
       default:
         effect satisfies never;
@@ -252,8 +252,9 @@ const GROWTH_BYTES_MIN = 16 * 1_024 * 1_024;
 const PIECE_BYTES = 256 * 1_024;
 
 /**
- * Schedules a checkpoint when the log has grown by the size of the last one, and by at least `growthBytesMin`. So
- * checkpoints at most double the bytes written, and recovery reads at most about twice the state, or that minimum.
+ * Schedules a checkpoint when the log has grown by the size of the previous checkpoint, and by at least
+ * `growthBytesMin`. So checkpoints at most double the bytes written, and recovery reads at most about twice the state,
+ * or the state plus `growthBytesMin`.
  */
 class CheckpointScheduler extends Archived {
   readonly pieceBytes: number;

@@ -49,7 +49,7 @@ describe('initial values', () => {
     expect(cluster.ids.map((id) => readValue(cluster, id, 'b'))).toEqual(['strong', 'strong', 'strong']);
   });
 
-  it('stay deleted after restarts, and at a member that starts again without data (REG17, G8, G13)', () => {
+  it('stay deleted after restarts, even on a wiped member (REG17, G8, G13)', () => {
     const cluster = createCluster();
     cluster.runAndGetOutcome(cluster.write(1, 'a', null, 'eventual'));
     const { context } = cluster.siblings(2, 'carts/x');
@@ -112,13 +112,13 @@ describe('initial values', () => {
     expect(cluster.replica(1).status()).toMatchObject({ joined: true, bound: true });
   });
 
-  it('must match on all members: a member with different ones is rejected (REG17)', () => {
+  it('must match on all members: a member with different initial values is rejected (REG17)', () => {
     const cluster = createCluster();
     const before = cluster.replica(1).status().vector;
     cluster.wipe(3);
     cluster.settings = { ...cluster.settings, initial: new Map([['a', utf8('other')]]) };
     cluster.start(3);
-    cluster.runAndGetOutcome(cluster.write(3, 'a', 'of the stranger', 'eventual'));
+    cluster.runAndGetOutcome(cluster.write(3, 'a', 'from the rejected member', 'eventual'));
     cluster.run(5 * SECOND);
     expect(readValue(cluster, 1, 'a')).toBe('one');
     expect(cluster.replica(1).status().vector.compare(before)).toBe('equal');

@@ -61,7 +61,7 @@ describe('during membership changes, the registers', () => {
     expect(cluster.replica(3).status()).toMatchObject({ joined: false, voting: [] });
   });
 
-  it('serve no strong request on a member that does not know that it was removed (REG22, G16)', () => {
+  it('reject strong requests on a member that is unaware of its removal (REG22, G16)', () => {
     const cluster = new RegistersCluster(3);
     cluster.runAndGetOutcome(cluster.write(1, 'x', 'old', 'strong'));
     cluster.move([2, 3, 4]);
@@ -85,7 +85,7 @@ describe('during membership changes, the registers', () => {
     expect(cluster.runAndGetOutcome(cluster.read(4, 'x', 'strong'))).toBe('a');
   });
 
-  it('remember their members after a restart, also from a saved state (REG22)', () => {
+  it('remember their membership after a restart or a reload from saved state (REG22)', () => {
     const cluster = new RegistersCluster(3);
     cluster.runAndGetOutcome(cluster.write(1, 'x', 'a', 'strong'));
     cluster.move([2, 3, 4]);

@@ -14,6 +14,7 @@ import { HYBRID_TIME, TAG, type Tag, VECTOR_CLOCK, VERSION, type Version } from 
  */
 export interface Cursor {
   readonly life: number;
+  /** The position in the feed. */
   readonly at: number;
 }
 
@@ -61,10 +62,12 @@ export type RegisterMessage =
       readonly version: Version | null;
       /** The tag that a new write must exceed. */
       readonly floor: Tag | null;
+      /** Whether the sender counts in the current epoch's quorums. */
       readonly votes: boolean;
+      /** The data directory ID of each member, as the sender knows it. */
       readonly bindings: readonly number[];
     }
-  /** Requests the newest version of each key after `after`. */
+  /** Requests a page with the newest version of each key greater than `after`. */
   | {
       readonly type: 'list';
       readonly operation: number;
@@ -113,10 +116,12 @@ export type RegisterMessage =
       readonly versions: readonly Version[];
       /** Set only in the last page: a member with all pages has everything that this vector covers. */
       readonly vector: VectorClock | null;
+      /** The highest tag of the tombstones that the sender has garbage-collected. */
       readonly collected: Tag | null;
       readonly joined: Participation;
-      /** The `wallMs` echoed from the `pull` message, followed by the sender's own wall clock. */
+      /** The `wallMs` of the `pull` message, echoed back. */
       readonly askedMs: number;
+      /** The sender's wall-clock time. */
       readonly wallMs: number;
     }
   | { readonly type: 'audit'; readonly collected: Tag | null; readonly ranges: readonly RangeSum[] }

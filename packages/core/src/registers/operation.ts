@@ -9,7 +9,7 @@ import { TAG, type Tag, VERSION, type Version } from './version.ts';
 const STAGES = ['waiting', 'asking', 'storing', 'logging', 'gathering'] as const;
 
 /**
- *   waiting ──has seen what the session has──► asking ──a majority of tags──► storing ──a majority agrees──► answered
+ *   waiting ──caught up with session token───► asking ──a majority of tags──► storing ──a majority agrees──► answered
  *      └──── eventual, causal ───────────────► logging ──durable here──► answered
  *
  * A strong range queries page by page. It is `gathering` while some keys of the page are read by separate strong reads.

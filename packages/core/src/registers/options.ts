@@ -68,8 +68,8 @@ export interface RegistersOptions {
   /** The random ID of this data directory. It must not be 0. */
   readonly directory: number;
   /**
-   * How far a hybrid clock may be ahead of the wall clock, and this wall clock may differ from the others. Default:
-   * 500.
+   * Maximum drift: how far the hybrid clock may run ahead of the wall clock, and how far this member's wall clock may
+   * differ from its peers' clocks. Default: 500.
    */
   readonly maxDriftMs?: number;
   readonly timing?: RegisterTiming;
@@ -81,7 +81,7 @@ export interface RegistersOptions {
    */
   readonly initial?: InitialData;
   /**
-   * Whether strong requests wait for this member to join, until their time limit. Default: they fail immediately with
+   * Whether strong requests wait for this member to join, up to their timeout. Default: they fail immediately with
    * `NotJoined`.
    */
   readonly waitsForJoin?: boolean;

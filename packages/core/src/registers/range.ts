@@ -24,7 +24,7 @@ export function readPage(store: Store, prefix: string, after: string | null, lim
   return { versions, through: null };
 }
 
-/** Scans the local store. `looked` holds every version that the scan read, including tombstones. */
+/** Scans the local store. `scannedVersions` holds every version that the scan read, including tombstones. */
 export function scanLocal(
   store: Store,
   { prefix, limit, level }: { readonly prefix: string; readonly limit: number; readonly level: string },
@@ -52,7 +52,7 @@ export interface MergedPage {
 }
 
 /**
- * Merges the pages from a quorum. A key that is on none of them does not exist. The first page is the local one; it
+ * Merges the pages from a quorum. A key that appears on no page does not exist. The first page is the local one; it
  * counts towards the quorum only if `ownVote` is 1.
  */
 export function mergePages(
@@ -168,5 +168,5 @@ export class StrongRanges {
 }
 
 function requireScan({ gathering }: Operation): RangeScan {
-  return defined(gathering ?? undefined, 'a strong range gathers');
+  return defined(gathering ?? undefined, 'a strong range has a scan in progress');
 }

@@ -35,7 +35,7 @@ export type RegisterRecord =
   | { readonly type: 'joined'; readonly collected: Tag | null }
   /** Garbage-collects tombstones. */
   | { readonly type: 'collect'; readonly tombstones: readonly CollectedTombstone[] }
-  /** A new membership. This directory counts in its quorums only after another `joined` record. */
+  /** A new membership. This directory counts in the new quorums only after another `joined` record. */
   | { readonly type: 'move'; readonly membership: Membership }
   /**
    * A piece of a checkpoint: the store as of log entry `at`. The first piece has the metadata (`standing`). `uncovered`
@@ -141,7 +141,7 @@ export const KEY_STATE: Codec<KeyState> = {
   },
 };
 
-// ── the bytes of records ──────────────────────────────────────────────────────────────────────────────────
+// ── record encoding ──── ──────────────────────────────────────────────────────────────────────────────────
 
 /** Values of the metadata's last field. Releases with fixed membership know only the first two. */
 const NEVER_JOINED = 0;
@@ -177,7 +177,7 @@ export const STORE_METADATA: Codec<StoreMetadata> = {
       case HAS_MEMBERSHIP:
         return { ...common, membership: membershipCodec.decode(reader), joinedIn: EPOCH.decode(reader) };
       default:
-        throw new PolderError('MalformedBytes', `A checkpoint of the registers has an end of unknown type ${kind}.`);
+        throw new PolderError('MalformedBytes', `A checkpoint of the registers has a metadata trailer of unknown type ${kind}.`);
     }
   },
 };
@@ -237,13 +237,13 @@ export function initialRecord(data: InitialData, keepsSiblings: (key: string) =>
     }
   });
   if (entries.length > MAX_INITIAL_KEYS || bytes.length > MAX_INITIAL_BYTES) {
-    throw invalidDataError(`have ${entries.length} keys and ${bytes.length} bytes`);
+    throw invalidDataError(`has ${entries.length} keys and ${bytes.length} bytes`);
   }
   const id = crc32c(bytes);
   const origin = `initial#${id}`;
   const versions = entries.map(([key, value], i): Version => {
     if (key.length > MAX_KEY_BYTES || value.length > MAX_VALUE_BYTES)
-      throw invalidDataError(`have a key or value that is too long (${JSON.stringify(key)})`);
+      throw invalidDataError(`has a key or value that is too long (${JSON.stringify(key)})`);
     const common = { key, tag: INITIAL_TAG, dot: { origin, sequence: i + 1 }, dependencies: VectorClock.empty };
     if (!keepsSiblings(key)) return { ...common, value, siblings: null };
     const siblings = DottedVersionVectorSet.new<Sibling>(VectorClock.empty, origin, { tag: INITIAL_TAG, value });
@@ -255,6 +255,6 @@ export function initialRecord(data: InitialData, keepsSiblings: (key: string) =>
 function invalidDataError(problem: string): PolderError {
   return new PolderError(
     'InvalidInitialData',
-    `The initial data ${problem}. Give at most ${MAX_INITIAL_KEYS} keys and ${MAX_INITIAL_BYTES} bytes, and write the rest later.`,
+    `The initial data ${problem}. Provide at most ${MAX_INITIAL_KEYS} keys and ${MAX_INITIAL_BYTES} bytes, and write the rest later.`,
   );
 }

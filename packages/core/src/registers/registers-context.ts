@@ -43,9 +43,13 @@ export type OnDurable = (record: RegisterRecord, continuation: Continuation) => 
 export interface Counters {
   unknownOutcomes: number;
   readRepairs: number;
+  /** Number of clock readings and received tags that were rejected because of clock drift. */
   driftRefusals: number;
+  /** Number of strong requests that fell back to a weaker level. */
   degraded: number;
+  /** Number of strong reads that failed because they kept finding newer versions. */
   contended: number;
+  /** Number of requests that waited for this member to catch up with their session token. */
   waits: number;
   hintsDelivered: number;
   hintsDropped: number;
@@ -184,6 +188,7 @@ export class RegistersContext extends Archived {
     this.clockSkew.setVoters(voters, majoritySize(voters));
   }
 
+  /** Returns the policy of the key's bucket. */
   admits(key: string): Bucket['admits'] {
     return this.#buckets.find(({ prefix }) => key.startsWith(prefix))?.admits ?? 'any';
   }
@@ -216,7 +221,7 @@ export class RegistersContext extends Archived {
     if (key !== null) {
       throw new PolderError(
         'BucketMismatch',
-        `The key ${JSON.stringify(key)} was written with other buckets. Which keys keep siblings is fixed when a store ` +
+        `The key ${JSON.stringify(key)} was written with different buckets. Which keys keep siblings is fixed when a store ` +
           'is created: restore the earlier buckets, or start with an empty directory.',
       );
     }
@@ -257,7 +262,7 @@ export class RegistersContext extends Archived {
 
   onPersisted(mark: Mark, onDurable: OnDurable): void {
     while ((this.#pending[0]?.mark ?? Number.POSITIVE_INFINITY) <= mark) {
-      const { record, continuation } = defined(this.#pending.shift(), 'there is a first');
+      const { record, continuation } = defined(this.#pending.shift(), 'a record is pending');
       this.#apply(record);
       onDurable(record, continuation);
     }
@@ -280,7 +285,7 @@ export class RegistersContext extends Archived {
   }
 
   /**
-   * Checks that the log still has all writes of this directory that a peer has seen. They were durable before they were
+   * Checks that the log still has every local write that a peer has seen. Those writes were durable before they were
    * sent (REG7). If the log has lost its tail, new writes would reuse dots that other members already know.
    */
   checkOwnWrites(seen: VectorClock): void {
@@ -297,7 +302,7 @@ export class RegistersContext extends Archived {
   }
 
   /**
-   * Returns a tag above `causes`, `floor` and every locally known tag of the key, or null if the clock is untrusted. If
+   * Returns a tag above `dependencyTime`, `floor` and every locally known tag of the key, or null if the clock is untrusted. If
    * `floor` comes from a majority, an untrusted clock does not matter, because the floor's successor is a correct tag
    * (zoo rule G14).
    */

@@ -45,7 +45,7 @@ describe('levels', () => {
     expect(cluster.told(cluster.read(3, 'x', 'weak'))).toBe('a');
   });
 
-  it('both sides of a partition accept eventual writes, and converge after it (REG2)', () => {
+  it('both sides of a partition accept eventual writes, and converge once it heals (REG2)', () => {
     const cluster = new RegistersCluster(3);
     cluster.partition([1], [2, 3]);
     expect(cluster.runAndGetOutcome(cluster.write(1, 'x', 'a', 'eventual'))).toBe('written at eventual');
@@ -141,7 +141,7 @@ describe('levels', () => {
     expect(cluster.runAndGetOutcome(cluster.read(3, 'x', 'strong'))).toBe('b');
   });
 
-  it('a strong read that finds a newer version restarts with it until a majority agrees (REG5, G4)', () => {
+  it('a strong read restarts with each newer version it finds, until a majority agrees (REG5, G4)', () => {
     const cluster = new RegistersCluster(3);
     cluster.runAndGetOutcome(cluster.write(2, 'x', 'old', 'strong'));
     cluster.member(1).wallMs -= 450;
@@ -176,7 +176,7 @@ describe('levels', () => {
     expect(cluster.told(read)).toBe('b');
   });
 
-  it('a request that is degraded, or waits for the disk to degrade, causes no busy loop (REG12)', () => {
+  it('a degraded request, or one awaiting a disk sync before degrading, does not busy-loop (REG12)', () => {
     const cluster = new RegistersCluster(3);
     cluster.partition([1], [2, 3]);
     const write = cluster.write(2, 'x', 'a', 'causal', { token: new Uint8Array(0) });
@@ -276,7 +276,7 @@ describe('outcomes', () => {
     expect(cluster.told(cluster.write(1, 'x', 'a', 'strong', { tag: maxTag }))).toBe('NotApplied: InvalidRequest');
   });
 
-  it('no client can pass a time so late that later tags overflow (REG10, G14)', () => {
+  it('a client timestamp large enough to overflow later tags is rejected (REG10, G14)', () => {
     const cluster = new RegistersCluster(3);
     const time = { physicalMs: MAX_PHYSICAL_MS - 1, logical: 65_535 };
     const tag = { time, member: 1, incarnation: 101, boot: 1 };
@@ -461,7 +461,7 @@ describe('disks and directories', () => {
     expect([1, 2].map((id) => cluster.told(cluster.read(id, 'x', 'eventual')))).toEqual(['absent', 'absent']);
   });
 
-  it('a member whose log has lost which directory a peer uses learns it again (REG8, REG14)', () => {
+  it('a member relearns a peer’s directory binding that its log has lost (REG8, REG14)', () => {
     const cluster = new RegistersCluster(3);
     cluster.wipe(1);
     cluster.start(1);
@@ -478,7 +478,7 @@ describe('disks and directories', () => {
     ]);
   });
 
-  it('a member continues unchanged after it was saved and loaded during a write', () => {
+  it('a write completes even if all members are saved and reloaded midway', () => {
     const cluster = new RegistersCluster(3);
     cluster.holdFilter = (_, __, message) => message.type === 'stored';
     const write = cluster.write(1, 'x', 'a', 'strong');

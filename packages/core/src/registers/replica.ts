@@ -39,7 +39,7 @@ export interface RegistersStatus {
   readonly collectedThrough: Tag | null;
   /** Number of tombstones that were garbage-collected. */
   readonly collected: number;
-  /** Number of versions that arrived after a later one. */
+  /** Number of versions that arrived after a newer version of the same key. */
   readonly superseded: number;
   readonly hintBacklog: number;
   /** Number of requests in flight. */

@@ -63,7 +63,7 @@ export interface Service {
   /** The members that took part in the request. */
   readonly reached: readonly number[];
   /**
-   * The response reflects all writes older than this. 0 at level `strong`; null if this member has not caught up with
+   * The response reflects all writes older than this many milliseconds. 0 at level `strong`; null if this member has not caught up with
    * every peer since it started.
    */
   readonly stalenessMs: number | null;
@@ -117,7 +117,7 @@ export type RegisterOutcome =
   /** All concurrent values, latest first. A write with this `context` replaces them. */
   | (Service & { readonly type: 'siblings'; readonly siblings: readonly Sibling[]; readonly context: Uint8Array })
   | (Service & { readonly type: 'range'; readonly entries: readonly RegisterEntry[]; readonly more: boolean })
-  /** The request has certainly had no effect, and will have none. */
+  /** The request is guaranteed to have no effect, now or later. */
   | { readonly type: 'NotApplied'; readonly code: FailureCode; readonly reached: readonly number[] }
   /**
    * The write may have been applied, or may be applied later. Retry it with this tag; a retry without the tag could
@@ -135,7 +135,7 @@ export function notApplied(code: FailureCode, reached: readonly number[] = []): 
 }
 
 /**
- * Returns the response to a rejected request. If it retries an earlier write, the outcome of that write stays unknown.
+ * Returns the response to a rejected request. If the request retries an earlier write, the outcome of that write stays unknown.
  * An invalid request does not count as a retry.
  */
 export function refused(request: RegisterRequest, code: FailureCode, reached: readonly number[] = []): RegisterOutcome {

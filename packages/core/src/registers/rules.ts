@@ -96,13 +96,16 @@ export interface RegisterRules {
   /** Members run anti-entropy to fetch the writes that they missed through message loss or downtime (S2, S7). */
   readonly exchanges: boolean;
   /**
-   * A tombstone is collected only when every member has it and everything that it replaced. Otherwise a member without
-   * it would resurrect the deleted value (G8).
+   * A tombstone is collected only when every member has seen both the tombstone and everything it replaced. Otherwise a
+   * member that lacks the tombstone would resurrect the deleted value (G8).
    */
   readonly collectsOnStableCut: boolean;
   /** Tombstones of initial keys are never removed, because a wiped member starts with these keys again (G8). */
   readonly keepsInitialTombstones: boolean;
-  /** A version that this member once had, or has seen deleted, is not accepted again. That would resurrect it (G13). */
+  /**
+   * A version that this member once had, or has seen deleted, is not accepted again. Otherwise a deleted value could be
+   * resurrected (G13).
+   */
   readonly guardsResurrection: boolean;
 
   // ── clocks ────────────────────────────────────────────────────────────────────────────────────────────────

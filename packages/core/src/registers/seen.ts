@@ -64,7 +64,7 @@ export function decodeToken(configuration: number, bytes: Uint8Array): CausalCon
       'The session token is from another store. Start a new session without a token.',
     );
   }
-  if (!isAcceptableTime(token.seen.latest)) throw malformedTokenError('has a time that no member can have given');
+  if (!isAcceptableTime(token.seen.latest)) throw malformedTokenError('has a timestamp that no member could have issued');
   return token.seen;
 }
 

@@ -286,7 +286,7 @@ describe('siblings', () => {
     for (const id of cluster.ids) expect([...cluster.siblings(id, KEY).values].sort()).toEqual(['a', 'b', 'c', 'd']);
   });
 
-  it('a member does not start if its keys were written with other buckets (REG16)', () => {
+  it('a member does not start if its keys were written with different buckets (REG16)', () => {
     const cluster = createCluster();
     cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, 'a'));
     const { log, boot } = cluster.member(1);

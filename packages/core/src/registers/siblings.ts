@@ -139,9 +139,9 @@ export class SiblingWriter extends Archived {
   }
 
   /**
-   * Returns the versions on which a new version builds: the causally visible ones, and the one that is being logged.
-   * Peers make all values in a version visible once they have its dependencies, so it may contain only values that are
-   * visible here.
+   * Returns the versions on which a new version builds: the causally visible versions, and the version that is being
+   * logged. A peer exposes all of a version's values once it has that version's dependencies, so the new version may
+   * contain only values that are visible here.
    */
   #baseVersions(key: string): Siblings {
     const visible = this.#context.store.siblings(key, true);

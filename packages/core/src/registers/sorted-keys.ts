@@ -42,7 +42,7 @@ export class SortedKeys {
     }
   }
 
-  /** Returns the chunk to which `key` belongs: the last one that starts at or before it. */
+  /** Returns the index of the chunk for `key`: the last chunk whose first key is at most `key`. */
   #findChunk(key: string): number {
     let low = 0;
     let high = this.#chunks.length;

@@ -120,7 +120,7 @@ export class Store extends Archived {
     return this.#collectedCount;
   }
 
-  /** Number of versions that arrived after a later one. */
+  /** Number of versions that arrived after a newer version of the same key. */
   get superseded(): number {
     return this.#supersededCount;
   }

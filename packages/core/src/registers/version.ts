@@ -53,7 +53,7 @@ export interface Version {
   readonly tag: Tag;
   /** The write's dot, or null for a weak version, which version vectors do not track. */
   readonly dot: Dot | null;
-  /** The writes that the writer's session had seen. Causal reads return this version only once they have arrived. */
+  /** The writes that the writer's session had seen. Causal reads return this version only once those writes have arrived. */
   readonly dependencies: VectorClock;
   /** The value, or null for a tombstone or a version with siblings. */
   readonly value: Uint8Array | null;
@@ -129,7 +129,7 @@ export const TAG: Codec<Tag> = {
     const time = readHybridTime(reader);
     const tag = { time, member: reader.varint(), incarnation: reader.varint(), boot: reader.varint() };
     if (hasSuccessor(tag)) return tag;
-    throw new PolderError('MalformedBytes', 'A message or log record has a tag with the last possible time.');
+    throw new PolderError('MalformedBytes', 'A message or log record has a tag with the maximum timestamp.');
   },
 };
 

@@ -19,7 +19,7 @@ class TestMachine {
     const index = this.machine.appliedIndex() + 1;
     const origin = { member: 1, boot: 1, sequence: ++this.#sequence, acknowledgedThrough: 0 };
     const result = this.machine.apply({ term, index, origin, command: encodeKvRequest(request) });
-    if (result === null) throw new Error('a fresh proposal was not executed');
+    if (result === null) throw new Error('a new proposal was not executed');
     return result;
   }
 
@@ -58,7 +58,7 @@ function put(key: string, overrides: Partial<PutRequest> = {}): KvResult {
 
 function getLease(key: string): bigint | undefined {
   const result = subject.machine.query({ type: 'range', key: utf8(key) });
-  if (result.type === 'error' || result.response.type !== 'range') throw new Error('a range answers with a range');
+  if (result.type === 'error' || result.response.type !== 'range') throw new Error('expected a range response');
   return result.response.kvs[0]?.lease;
 }
 
@@ -66,7 +66,7 @@ function getLease(key: string): bigint | undefined {
 function getKeys(id: bigint): string[] | null {
   const result = subject.machine.query({ type: 'leaseGet', id, keys: true });
   if (result.type === 'error') return null;
-  if (result.response.type !== 'leaseGet') throw new Error('a lease answers with a lease');
+  if (result.response.type !== 'leaseGet') throw new Error('expected a leaseGet response');
   return result.response.keys.map((key) => text(key));
 }
 

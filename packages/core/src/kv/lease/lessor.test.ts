@@ -30,7 +30,7 @@ function grant(nowUs: number, id: bigint, ttlSeconds: number): void {
   apply(nowUs, { type: 'leaseGrant', id, ttlSeconds });
 }
 
-/** Runs one lessor iteration at that time, and returns what it proposes. */
+/** Runs one lessor iteration at `nowUs`, and returns the proposed requests. */
 function tick(nowUs: number, status: typeof LEADER | typeof FOLLOWER = LEADER): KvRequest[] {
   return lessor.onTurn(nowUs, status, machine).map((command) => decodeKvRequest(command));
 }
@@ -93,7 +93,7 @@ describe('a lessor', () => {
     expect(tick(2.5 * SECOND)).toHaveLength(1);
   });
 
-  test('continues unchanged after it was saved and loaded (LE6)', () => {
+  test('behaves the same after being saved and loaded (LE6)', () => {
     tick(0);
     grant(0, 7n, 2);
     grant(0, 8n, 4);

@@ -6,8 +6,8 @@
  *     └───────── stops leading: forgets all ────────────┘
  *
  * A TTL is a minimum. A new leader does not know which keep-alives its predecessor has answered, so it restarts the
- * time of every lease. A revocation names the leader's term, so that an earlier leader's revocation has no effect.
- * Time in which the leader cannot serve renewals does not count.
+ * TTL of every lease. A revocation names the leader's term, so that an earlier leader's revocation has no effect.
+ * Time in which the leader cannot serve renewals does not count against a TTL.
  */
 import { assert } from '../../base/assert.ts';
 import { type Archive, Archived, bool, mapBy, orNull, record, varint } from '../../consensus/codecs.ts';
@@ -149,7 +149,7 @@ export class Lessor extends Archived implements Timekeeper<KvResult, KvRequest, 
     this.#nextCheckUs = NEVER;
     if (term === 0) return;
     const result = state.query({ type: 'leaseList' });
-    assert(result.type === 'ok' && result.response.type === 'leaseList', 'a list is answered with a list');
+    assert(result.type === 'ok' && result.response.type === 'leaseList', 'a leaseList query returns a leaseList response');
     for (const lease of result.response.leases) this.#start(nowUs, lease);
   }
 

@@ -37,7 +37,7 @@ function findPrevious({ stores, compacted }: VersionedStore, { key, modRevision 
   // version is in this change's generation.
   const generation = revisionToGeneration(modRevision);
   let previous: Version | null = null;
-  // The scan covers the key's versions before this change. `beforeRevisions` returns the lower bound for the key.
+  // The scan covers the key's versions before this change.
   const [from, to] = [beforeRevisions(generation, key), pastKey(generation, key, modRevision, 0)];
   stores.past.scanBackward(from, to, (_, version) => {
     previous = version;

@@ -42,7 +42,7 @@ describe('the change history', () => {
     const events: string[] = [];
     for (let reads = 1; ; reads++) {
       const news = watch.read();
-      if (news.type !== 'events') throw new Error('nothing is compacted');
+      if (news.type !== 'events') throw new Error('unexpected compaction');
       events.push(...news.events.map(formatEvent));
       if (!news.more) return { events, reads };
     }

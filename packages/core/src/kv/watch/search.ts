@@ -1,13 +1,13 @@
 /**
- * Finds the changes of a range of keys in revisions that are no longer recent. If `ChangeHistory` lists them, the search
- * reads only that. Otherwise it reads every version of these keys, because the store is ordered by key, not by time. It
+ * Finds the changes of a range of keys in revisions that are no longer recent. If `ChangeHistory` covers them, the search
+ * reads only the history. Otherwise it reads every version of these keys, because the store is ordered by key, not by time. It
  * works in small steps, and writes continue between them.
  *
  *   listed changes ── all are read ──────────────────► done: changes in the order in which they happened
  *     └── the next one is no longer listed ──► current versions ──► past versions ──► done
  *
- * A version that is superseded during the search moves from `current` to `past`. In this order the search finds it once
- * or twice, but never misses it. All watches of these keys that are behind read from the same search.
+ * A version that is superseded during the search moves from `current` to `past`. Scanning `current` first finds it once
+ * or twice, but never misses it. All lagging watches of these keys share one search.
  */
 import { AssertionError, assert } from '../../base/assert.ts';
 import { equalBytes } from '../../base/bytes.ts';
@@ -36,7 +36,7 @@ export class Search {
   #stage: 'listed' | 'current' | 'past' | 'done';
   /** The key at which the current stage continues. */
   #next: Uint8Array;
-  /** The generation of the past that is being read. */
+  /** The generation of past versions that is being scanned. */
   #generation = 0;
   #through: number;
   readonly #found = new FoundChanges();

@@ -8,7 +8,7 @@ import { HISTORY_ENTRIES_PER_VERSION, type HistoryCursor, loadVersion, Search } 
 import type { WatchedRange } from './watched-ranges.ts';
 
 /**
- * A watch joins an unfinished search only if that starts at most this many revisions earlier. Otherwise the search
+ * A watch joins an unfinished search only if the search starts at most this many revisions earlier. Otherwise the search
  * might be truncated before it reaches the watch.
  */
 const NEAR_REVISIONS = 16_384;
@@ -39,7 +39,7 @@ export class Searches {
   }
 
   /**
-   * Returns a search that finds the changes of this range from revision `next` on. It may be in use already. `leave`
+   * Returns a search that finds the changes of this range from revision `next` on. The search may be shared with other watches. `leave`
    * must be called with the result.
    */
   join(range: WatchedRange, next: number, throughRevision: number, stores: VersionStores): Search {
@@ -126,9 +126,7 @@ export class Searches {
     if (this.#searches.size === 0) this.#versionCache.clear();
   }
 
-  /**
-   * Truncates a search that holds more than both its fair share and the capacity that the other searches leave free.
-   */
+  /** Truncates a search that exceeds both its fair share and the remaining free capacity. */
   #truncate(search: Search): void {
     const { all, each } = this.#limits;
     // Truncating only at twice the limit makes it rare.

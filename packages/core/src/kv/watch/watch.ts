@@ -44,6 +44,7 @@ export interface ReadLimits {
 /** The events of the most recent read of a watch. Other watches at the same position reuse them. */
 export interface SharedEvents {
   readonly range: WatchedRange;
+  /** The first revision that the read covered. */
   readonly next: number;
   readonly withPrevious: boolean;
   /** The store's compacted revision, which determines whether previous key-value pairs are available. */
@@ -80,6 +81,7 @@ export interface WatchFeed {
 export class Watch {
   readonly keys: KeyRange;
   readonly range: WatchedRange;
+  /** Called when the watch may have new events to read. */
   readonly onNews: () => void;
   readonly #feed: WatchFeed;
   readonly #withPrevious: boolean;
@@ -125,6 +127,7 @@ export class Watch {
     return Math.max(this.#from, this.told + 1);
   }
 
+  /** Whether the change matches this watch and has not been reported yet. */
   wants(version: Version): boolean {
     if (version.modRevision < this.#from || version.modRevision <= this.#reportedRevision) return false;
     return isWithin(this.keys, version.key) && !this.#without.includes(version.value === null ? 'delete' : 'put');

@@ -3,7 +3,7 @@
  * as finding a key in a sorted list, however many other ranges there are.
  *
  * The tree is a treap (Seidel and Aragon, "Randomized search trees", 1996): ordered by the start of the ranges, and
- * balanced by a random rank for each node.
+ * balanced by a random priority for each node.
  */
 import { compareBytes } from '../../base/bytes.ts';
 import type { KeyRange } from '../bounds.ts';
@@ -33,7 +33,7 @@ export class WatchedRanges {
   #root: Node | null = null;
   #random = 1;
 
-  /** Registers a watch of these keys, and returns its range. `leave` must be called with the result. */
+  /** Registers a watch of these keys, and returns its range. `unregister` must be called with the result. */
   enter(keys: KeyRange): WatchedRange {
     const existing = this.#find(keys);
     if (existing !== null) {
@@ -69,7 +69,7 @@ export class WatchedRanges {
     return null;
   }
 
-  /** Returns the next number of Marsaglia's xorshift. Ranks need not be unpredictable, only irregular. */
+  /** Returns the next number of Marsaglia's xorshift. Priorities need not be unpredictable, only irregular. */
   #nextRank(): number {
     this.#random ^= this.#random << 13;
     this.#random ^= this.#random >>> 17;

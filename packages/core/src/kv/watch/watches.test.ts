@@ -36,7 +36,7 @@ function formatEvent({ revision, key, previous, ...event }: WatchEvent): string 
   return `${revision} ${text(key)}${event.type === 'put' ? `=${text(event.kv.value)}` : ' deleted'}${was}`;
 }
 
-/** Reads until there is no more, or until the next events are compacted. */
+/** Reads until no events remain, or until the next events are compacted. */
 function readAll(watch: Watch): string[] {
   const lines: string[] = [];
   for (;;) {
@@ -98,7 +98,7 @@ describe('a watch that is up to date', () => {
     const sizes = new Map<number, number>();
     for (let more = true; more; ) {
       const news = watch.read();
-      if (news.type !== 'events') throw new Error('nothing is compacted');
+      if (news.type !== 'events') throw new Error('unexpected compaction');
       for (const revision of new Set(news.events.map((event) => event.revision))) {
         expect(sizes.has(revision)).toBe(false);
         sizes.set(revision, news.events.filter((event) => event.revision === revision).length);
@@ -169,7 +169,7 @@ describe('a watch that is behind', () => {
     const seen: string[] = [];
     for (let more = true, revision = first + 20; more; revision++) {
       const news = watch.read();
-      if (news.type !== 'events') throw new Error('nothing is compacted');
+      if (news.type !== 'events') throw new Error('unexpected compaction');
       seen.push(...news.events.map(formatEvent));
       more = news.more;
       if (revision < first + 30) change(revision);
@@ -221,7 +221,7 @@ describe('a watch that is behind', () => {
     const events: string[] = [];
     for (let more = true; more; reads++) {
       const news = watch.read();
-      if (news.type !== 'events') throw new Error('nothing is compacted');
+      if (news.type !== 'events') throw new Error('unexpected compaction');
       events.push(...news.events.map(formatEvent));
       more = news.more;
     }
@@ -276,7 +276,7 @@ describe('many watches', () => {
       for (const behind = new Set(opened.keys()); behind.size > 0; ) {
         for (const i of behind) {
           const news = (opened[i] as Watch).read();
-          if (news.type !== 'events') throw new Error('nothing is compacted');
+          if (news.type !== 'events') throw new Error('unexpected compaction');
           seen[i]?.push(...news.events.map(formatEvent));
           if (!news.more) behind.delete(i);
         }
@@ -304,7 +304,7 @@ describe('a search for old changes', () => {
     for (let reads = 0; ; reads++) {
       expect(reads).toBeLessThan(200);
       const news = watch.read();
-      if (news.type !== 'events') throw new Error('nothing is compacted');
+      if (news.type !== 'events') throw new Error('unexpected compaction');
       for (const { revision } of news.events) expect(revision).toBe(expected++);
       if (!news.more) break;
       // By the time the search has read all keys, these writes overflow the recent changes.
@@ -325,7 +325,7 @@ describe('a search for old changes', () => {
     let events = 0;
     for (let more = true; more; reads++) {
       const news = watch.read();
-      if (news.type !== 'events') throw new Error('nothing is compacted');
+      if (news.type !== 'events') throw new Error('unexpected compaction');
       events += news.events.length;
       more = news.more;
     }
@@ -352,7 +352,7 @@ describe('after a peer’s snapshot has replaced the store (R17)', () => {
     expect(readAll(watch)).toEqual(['6 a=3']);
   });
 
-  it('a watch whose next revision is missing in the snapshot learns that it is compacted (W4)', () => {
+  it('a watch gets a compaction notice if the snapshot lacks its next revision (W4)', () => {
     const watches = new Watches(machine);
     const watch = watches.open({ keys: ALL }, () => {});
     watch.read();
@@ -460,7 +460,7 @@ class EventModel {
   observe(machine: KvStateMachine): void {
     const result = machine.query({ type: 'range', key: utf8('\0'), rangeEnd: utf8('\0') });
     const response = result.type === 'ok' ? result.response : null;
-    if (response?.type !== 'range') throw new Error('a range answers');
+    if (response?.type !== 'range') throw new Error('expected a range response');
     const { revision } = response.header;
     const now = new Map(
       response.kvs.map(({ key, value, modRevision }) => [text(key), `${modRevision}=${text(value)}`]),

@@ -3,7 +3,7 @@
  *
  *   const watches = new Watches(machine);              // call watches.observe() after each applied batch
  *   const watch = watches.open({ keys }, () => read(watch));
- *   const news = watch.read();                         // repeat while news.more
+ *   const batch = watch.read();                        // repeat while batch.more
  */
 import type { Version } from '../version.ts';
 import type { VersionedStore } from '../versioned-store.ts';
@@ -21,7 +21,9 @@ export interface Watchable {
 export interface WatchLimits {
   /** How many recent changes are kept in memory. A reader that is further behind needs a search of the store. */
   readonly recent: RecentLimits;
+  /** Limits for one call of `Watch.read`. */
   readonly piece: ReadLimits;
+  /** Limits on the number of changes that searches hold in memory. */
   readonly places: SearchLimits;
 }
 
@@ -53,7 +55,7 @@ export class Watches {
   /** The store that reports changes to `#recent`, or null. */
   #store: VersionedStore | null = null;
   #seenRevision = 0;
-  /** Watches whose keys have changed, and whose `onNews` the next `observe` calls. */
+  /** Watches whose keys have changed. The next `observe` call notifies them. */
   #woken: Watch[] = [];
 
   constructor(source: Watchable, limits: WatchLimits = WATCH_LIMITS, rules: WatchRules = WATCH_RULES) {

@@ -11,7 +11,7 @@ import {
 } from '../../base/argument-checks.ts';
 import { PolderError } from '../../base/error.ts';
 
-export const POSITIVE = kind((value) => typeof value === 'number' && value >= 1, 'a number from 1');
+export const POSITIVE = kind((value) => typeof value === 'number' && value >= 1, 'a number >= 1');
 export const ARRAY = kind(Array.isArray, 'an array');
 
 const CUSTOM_MODEL = objectWith(
@@ -37,7 +37,7 @@ export const SEARCH_OPTIONS = {
  * Checks only that the events are objects. `checkEvent` validates their fields, and reports errors with line numbers.
  */
 export function checkEvents(events: unknown, usage: string): void {
-  const fullUsage = `${usage}, with the events of readHistory(text)`;
+  const fullUsage = `${usage}, with the events from readHistory(text)`;
   checkArgument(ARRAY, events, 'events', fullUsage);
   const invalidIndex = (events as unknown[]).findIndex((each) => typeof each !== 'object' || each === null);
   if (invalidIndex >= 0)
@@ -48,7 +48,7 @@ export function checkEvents(events: unknown, usage: string): void {
 }
 
 export function checkOperations(operations: unknown, usage: string): void {
-  const fullUsage = `${usage}, with the operations of pairOperations(events)`;
+  const fullUsage = `${usage}, with the operations from pairOperations(events)`;
   checkArgument(ARRAY, operations, 'operations', fullUsage);
   const invalidIndex = (operations as unknown[]).findIndex((each) => !isOperation(each));
   if (invalidIndex < 0) return;

@@ -85,17 +85,17 @@ function validateOrder(
 ): string | null {
   const processes = order.map((operation) => operation.process);
   const subject = `the order of processes ${processes}`;
-  if (new Set(processes).size !== processes.length) return `${subject} has one twice`;
+  if (new Set(processes).size !== processes.length) return `${subject} contains a duplicate`;
   const spans = toSpans(events, prefixLength - 1);
   const spanByProcess = new Map(spans.map((span) => [events[span.from]?.process as number, span]));
   let state = reference.initial;
   for (const [i, { process, invokedAt }] of order.entries()) {
     const span = spanByProcess.get(process);
-    if (span === undefined) return `${subject} has one that was not invoked: ${process}`;
+    if (span === undefined) return `${subject} contains a process that was not invoked: ${process}`;
     const next = reference.apply(state, span);
     if (next === null) return `${subject} is not legal at ${process}`;
     state = next.state;
-    if (order.slice(i + 1).some((other) => other.completedAt < invokedAt)) return `${subject} is not that of real time`;
+    if (order.slice(i + 1).some((other) => other.completedAt < invokedAt)) return `${subject} violates real-time order`;
   }
   for (const [process, span] of spanByProcess) {
     if (span.isRequired && !processes.includes(process)) return `${subject} lacks ${process}`;
@@ -219,7 +219,7 @@ describe.each(MODELS)('%s (L1)', (model) => {
     expect(Math.min(seen.valid, seen.invalid)).toBeGreaterThan(RANDOM_RUNS / 20);
   });
 
-  test('the best-first search gives the verdict of brute force and names the same operation', () => {
+  test('the best-first search matches brute force on the verdict and the violating operation', () => {
     const hinted = modelNamed(model);
     const { name, functions, partitioned, initial, identity, step, complaint } = hinted;
     const plain: Model = { name, functions, partitioned, initial, identity, step, complaint };
@@ -318,7 +318,7 @@ describe.each(MODELS)('%s (L1)', (model) => {
       // The streaming checker cannot see future results, so it gives up sooner on these models.
       if (streamed === 'unknown' && ['queue', 'append-log', 'text'].includes(model)) continue;
       if (streamed !== verdict.result)
-        expect.fail(`seed ${seed}: ${streamed} as it came, else ${verdict.result}\n${formatHistory(altered)}`);
+        expect.fail(`seed ${seed}: ${streamed} from the streaming checker, but the batch checker says ${verdict.result}\n${formatHistory(altered)}`);
       if (verdict.violation !== undefined) {
         found++;
         const complaint = validateOrder(verdict.violation, altered, getReferenceModel(model));

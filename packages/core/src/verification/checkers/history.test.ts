@@ -32,7 +32,7 @@ const MALFORMED: [string, unknown[], RegExp][] = [
   [
     'two open invocations',
     [WRITE_EVENT, { ...WRITE_EVENT, index: 1 }],
-    /^line 2 invokes, but process 1 still .* of line 1 open/,
+    /^line 2 is an invocation, but process 1 still .* of line 1 open/,
   ],
   ['an unknown type', [{ ...WRITE_EVENT, type: 'done' }], /^line 1 has the unknown type "done": use one of invoke, ok/],
   ['an unknown f', [{ ...WRITE_EVENT, f: 'sing' }], /^line 1 has the unknown f "sing": use one of read, write, cas/],
@@ -53,7 +53,7 @@ const MALFORMED: [string, unknown[], RegExp][] = [
   ],
   ['a cas of one value', [{ ...WRITE_EVENT, f: 'cas' }], /^line 1 is a cas without its two values: write \[old, new\]/],
   [
-    'an f of another object',
+    'an f from a different model',
     [WRITE_EVENT, { ...WRITE_EVENT, index: 1, process: 2, f: 'append' }],
     /^line 2 has the unknown f "append": use one of read, write, cas/,
   ],
@@ -62,11 +62,11 @@ const MALFORMED: [string, unknown[], RegExp][] = [
     [READ_EVENT, { ...READ_EVENT, index: 1, type: 'ok' }],
     /^line 2 completes a read without a value/,
   ],
-  ['no process', [{ ...WRITE_EVENT, process: '' }], /^line 1 has no process/],
-  ['no key', [{ ...WRITE_EVENT, key: {} }], /^line 1 has no key/],
-  ['no time', [{ ...WRITE_EVENT, time: null }], /^line 1 has no time/],
-  ['no index', [{ ...WRITE_EVENT, index: -1 }], /^line 1 has no index/],
-  ['no object', [[1]], /^line 1 is not an object/],
+  ['an empty process', [{ ...WRITE_EVENT, process: '' }], /^line 1 has no process/],
+  ['an invalid key', [{ ...WRITE_EVENT, key: {} }], /^line 1 has no key/],
+  ['a null time', [{ ...WRITE_EVENT, time: null }], /^line 1 has no time/],
+  ['a negative index', [{ ...WRITE_EVENT, index: -1 }], /^line 1 has no index/],
+  ['a non-object event', [[1]], /^line 1 is not an object/],
 ];
 
 for (const [name, lines, message] of MALFORMED) {
@@ -97,7 +97,7 @@ test('a process may continue after an operation of unknown outcome (H3)', () => 
   expect(checkLinearizable(parseHistory(lines)).operations.write).toEqual({ ok: 1, fail: 0, info: 1 });
 });
 
-test('checks events from a program that have neither index nor time', () => {
+test('accepts in-memory events that have neither index nor time', () => {
   const events = (read: number) =>
     [
       ['write', 1],

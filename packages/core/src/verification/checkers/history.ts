@@ -112,7 +112,7 @@ export class EventPairs {
 
   #stillOpenError(event: HistoryEvent, position: number, before: number): PolderError {
     const open = `process ${clientOf(event)} still has the operation of ${this.#where(before)} open`;
-    return malformed(this.#where(position), `invokes, but ${open}: complete it (info if unknown) first`);
+    return malformed(this.#where(position), `is an invocation, but ${open}: complete it (info if unknown) first`);
   }
 
   #mismatchError(invoke: HistoryEvent, event: HistoryEvent, position: number): PolderError {
@@ -146,7 +146,7 @@ export function pairOperations(history: readonly HistoryEvent[], where: Where = 
   return operations;
 }
 
-/** Builds an operation. `complete` is null if it never completed. */
+/** Builds an operation. `completion` is null if it never completed. */
 export function buildOperation(
   invoke: HistoryEvent,
   invokedAt: number,
@@ -234,7 +234,7 @@ export function canonical(given: unknown): string {
   return stringifyCanonical(toStoredValue(given));
 }
 
-/** Like `canonical`, for a result of `toStoredValue`. As in JSON, the value's own `toJSON` is not applied again. */
+/** Like `canonicalJson`, for a result of `toStoredValue`. As in JSON, the value's own `toJSON` is not applied again. */
 export function stringifyCanonical(value: unknown): string {
   if (typeof value === 'number' && Number.isSafeInteger(value)) return `${value}`;
   if (Array.isArray(value)) return `[${value.map(canonical).join(',')}]`;

@@ -114,7 +114,7 @@ function checkPrefix(events: readonly HistoryEvent[], length: number, context: s
   const failed = new Set(events.filter((event) => event.type === 'fail').map((event) => event.process));
   const prefix = (end: number): HistoryEvent[] => events.slice(0, end).filter((event) => !failed.has(event.process));
   expect(bruteForce(prefix(length)), `the prefix fails: ${context}`).toBe(false);
-  expect(bruteForce(prefix(length - 1)), `one event fewer does not: ${context}`).toBe(true);
+  expect(bruteForce(prefix(length - 1)), `a prefix one event shorter passes: ${context}`).toBe(true);
 }
 
 /**
@@ -301,7 +301,7 @@ describe('client histories (L3)', () => {
     }
   });
 
-  test('an acknowledged write that is lost is rejected', () => {
+  test('a history that loses an acknowledged write is invalid', () => {
     const { result, violation } = checkLinearizable(
       history(
         [1, 'invoke', 'write', 1],
@@ -412,7 +412,7 @@ describe('a verdict is valid only with enough evidence (L4)', () => {
     expect(verdict.reason).toContain('only 0 operations succeeded');
   });
 
-  test('fewer successes than the stated minimum are not valid, but a violation among them counts (D5)', () => {
+  test('with fewer successes than minimumOk the result is unknown, unless there is a violation (D5)', () => {
     const good = history([1, 'invoke', 'read'], [1, 'ok', 'read', null]);
     const bad = history([1, 'invoke', 'read'], [1, 'ok', 'read', 1]);
     expect(checkLinearizable(good, { minimumOk: 2 }).result).toBe('unknown');

@@ -39,7 +39,10 @@ export interface CheckOptions extends FirstValues {
 /** The result of a linearizability check. */
 export interface Verdict {
   readonly result: 'valid' | 'invalid' | 'unknown';
-  /** Why the result is `unknown`, or why the violation of an `invalid` one may not be the first. Otherwise null. */
+  /**
+   * Why the result is `unknown`. For an `invalid` result, why the reported violation may not be the earliest. Otherwise
+   * null.
+   */
   readonly reason: string | null;
   /** Name of the model. */
   readonly model: string;
@@ -51,7 +54,7 @@ export interface Verdict {
   readonly violation?: Violation;
   /**
    * The initial value that was assumed for the violation's key, as a phrase such as `key "x" held no value at first`.
-   * It is set if no initial value was given and no earlier response reveals it, because a different one might explain
+   * It is set if no initial value was given and no earlier response reveals it, because a different initial value might explain
    * the history.
    */
   readonly assumed?: string;
@@ -154,7 +157,7 @@ function buildViolation(
   };
   const keyOperations = [...events].filter((event) => event >= 0).map(operationAt);
   const first = operationAt(operation);
-  assert(Number.isFinite(first.completedAt), 'only an operation that returned can be impossible to place');
+  assert(Number.isFinite(first.completedAt), 'only an operation that returned can be impossible to linearize');
   const maxStates = resolveMaxStates(events, options.maxStates);
   const order = new KeyHistory(history, columns, events, model, maxStates).linearizeBefore(operation);
   const violation = {

@@ -75,10 +75,10 @@ describe('bad patterns', () => {
     const history = parseSessions('w x 1, w x 2, w y 1', 'r y 1, w z 1', 'r z 1, r x 1');
     expect(checkCausal(history).violations[0]?.sentence).toBe(
       'Process 2\'s read of 1 at "x" (event 12) is stale: the read comes causally after process 0\'s write of 2 at "x" ' +
-        '(event 2): then process 0 did its write of 1 at "y" (event 4); process 1 read that (event 6); then process 1 ' +
-        'did its write of 1 at "z" (event 8); process 2 read that (event 10); then process 2 did its read of 1 at "x" ' +
+        '(event 2): then process 0 performed its write of 1 at "y" (event 4); process 1 read that (event 6); then process 1 ' +
+        'performed its write of 1 at "z" (event 8); process 2 read that (event 10); then process 2 performed its read of 1 at "x" ' +
         '(event 12). And that write itself comes causally after process 0\'s write of 1 at "x" (event 0): then process ' +
-        '0 did its write of 2 at "x" (event 2).',
+        '0 performed its write of 2 at "x" (event 2).',
     );
   });
 });
@@ -86,7 +86,7 @@ describe('bad patterns', () => {
 const steps = fc.record({ process: fc.nat(2), write: fc.boolean(), key: fc.nat(1), pick: fc.nat(5), odd: fc.nat(15) });
 
 /**
- * Generates short histories whose reads return any written value. The random `odd` makes some writes fail or have an
+ * Generates short histories whose reads return any written value. The random `outcomeChoice` makes some writes fail or have an
  * unknown outcome.
  */
 function arbitraryHistories(length: number): fc.Arbitrary<RecordedOperation[]> {
@@ -258,10 +258,10 @@ describe('edge cases and inconclusive histories', () => {
 
   test('a read of a failed write is a thin-air read', () => {
     const history = sequentialHistory([0, 'write', 1, 'x', 'fail'], [1, 'read', 1]);
-    expect(checkCausal(history).violations[0]?.sentence).toContain('the only operation to write that had failed');
+    expect(checkCausal(history).violations[0]?.sentence).toContain('the only write of that value had failed');
   });
 
-  test('a cas is a read and then a write; an indeterminate cas whose write was observed has also read', () => {
+  test('a cas is a read then a write; if an indeterminate cas is observed, its read counts too', () => {
     expect(
       checkCausal(sequentialHistory([0, 'cas', [null, 1]], [1, 'cas', [1, 2], 'x', 'info'], [2, 'read', 2])).result,
     ).toBe('valid');

@@ -40,7 +40,7 @@ export function describePath(history: CausalHistory, path: readonly Edge[]): str
     const [before, after] = [history.access(edge.from), history.access(edge.to)];
     if (edge.label === ORDER.program) {
       if (previousLabel === ORDER.program) clauses.pop();
-      clauses.push(`then process ${clientOf(after.operation)} did its ${describeStep(after)}`);
+      clauses.push(`then process ${clientOf(after.operation)} performed its ${describeStep(after)}`);
     } else if (edge.label === ORDER.readsFrom) {
       clauses.push(`process ${clientOf(after.operation)} read that (event ${after.operation.invokedAt})`);
     } else {

@@ -67,7 +67,7 @@ export class CausalHistory {
   }
 
   access(id: number): Access {
-    return defined(this.accesses[id], 'an id names an access');
+    return defined(this.accesses[id], 'the access id is valid');
   }
 
   reads(): Access[] {
@@ -100,7 +100,7 @@ export class CausalHistory {
   #add(operation: RecordedOperation, chain: number): void {
     const { f, key, value } = operation;
     const add = (type: Access['type'], accessedValue: unknown): void => {
-      const ids = defined(this.chains[chain], 'the chain was made');
+      const ids = defined(this.chains[chain], 'the chain exists');
       const access = {
         id: this.accesses.length,
         operation,

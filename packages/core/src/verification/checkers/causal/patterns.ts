@@ -25,7 +25,7 @@ export function findThinAirReads(
       const isSame = key === read.key && toMapKey(getWrittenValue(operation)) === toMapKey(read.value);
       return outcome === 'fail' && f !== 'read' && isSame;
     });
-    const reason = failedWrite === undefined ? 'nobody wrote that' : 'the only operation to write that had failed';
+    const reason = failedWrite === undefined ? 'nobody wrote that' : 'the only write of that value had failed';
     return createViolation('ThinAirRead', [read], `${describeAccess(read)} came out of thin air: ${reason}.`);
   });
 }
@@ -115,7 +115,7 @@ export function findCycleViolation(
     search.findShortest(members, componentOf, { start, rest: mask }, null),
   );
   const cycle = cycles.filter((each) => each !== null).sort((a, b) => a.length - b.length)[0];
-  assert(cycle !== undefined, 'edges that cannot be put in an order hold a cycle of the kind that was added');
+  assert(cycle !== undefined, 'a graph with no topological order has a cycle through the added edge type');
   const accesses = cycle.map(({ from }) => history.access(from));
   const firstAccess = accesses[0];
   assert(firstAccess !== undefined, 'a cycle has edges');
@@ -127,7 +127,7 @@ export function findCycleViolation(
 function describePattern(pattern: CausalPattern, history: CausalHistory, reader: number): string {
   if (pattern === 'CyclicCO') return 'the causal order has a cycle';
   if (pattern === 'CyclicCF') return 'no single order of concurrent writes explains what was read';
-  return `no order explains all that process ${clientOf(history.access(reader).operation)} read`;
+  return `no order explains everything that process ${clientOf(history.access(reader).operation)} read`;
 }
 
 export function createViolation(
@@ -142,5 +142,5 @@ export function createViolation(
 export function describeInitialRead(history: CausalHistory, graph: Digraph, write: Access, read: Access): string {
   const path = describePath(history, findShortestPath(graph, write.id, read.id, CAUSAL_EDGES | ORDER.happenedBefore));
   const reader = `process ${clientOf(read.operation)}`;
-  return `${describeAccess(read)} saw the initial value, yet in all that ${reader} read ${describeAccess(write)} came before it: ${path}.`;
+  return `${describeAccess(read)} saw the initial value, yet according to what ${reader} read, ${describeAccess(write)} came before it: ${path}.`;
 }

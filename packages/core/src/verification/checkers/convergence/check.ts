@@ -15,7 +15,7 @@ import { type ConvergenceViolation, findDifference } from './differences.ts';
 export interface ConvergenceOptions {
   /** The position in the history after which nothing was written. Default: the end of the last write. */
   readonly quietFrom?: number;
-  /** Whether indeterminate writes can no longer take effect, so that they cannot excuse a difference. Default: no. */
+  /** Whether indeterminate writes can no longer take effect, so that they cannot explain a difference. Default: false. */
   readonly settled?: boolean;
 }
 
@@ -125,11 +125,11 @@ function mayExplain(late: readonly RecordedOperation[], { groups }: ConvergenceV
 }
 
 function getUnknownReason(keys: number, hasNonEmptyRead: boolean, inconclusiveKeys: readonly string[]): string | null {
-  if (keys === 0) return 'no key was read by two processes after the writes had ended: let each read all at the end';
+  if (keys === 0) return 'no key was read by two processes after the writes had ended: have each process read every key at the end';
   if (!hasNonEmptyRead) return 'all final reads were empty, so their equality proves nothing: write first';
   const [first, ...others] = inconclusiveKeys;
   if (first === undefined) return null;
   const moreKeysSuffix = others.length === 0 ? '' : ` and ${others.length} more`;
   const late = 'a write of unknown outcome may have landed between the last reads';
-  return `at ${quoteKey(first)}${moreKeysSuffix} ${late}: read again later, or set the option settled`;
+  return `at ${quoteKey(first)}${moreKeysSuffix} ${late}: read again later, or set the "settled" option`;
 }

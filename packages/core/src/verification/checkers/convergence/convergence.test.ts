@@ -130,15 +130,15 @@ describe('replica states', () => {
     ]);
     expect(result).toBe('invalid');
     expect(violations.map(({ sentence }) => sentence)).toEqual([
-      'At "set", a, b have [1,2,3], but c has [1,4]: without 2, 3 and with 4 besides.',
-      'At "map", a, b have {"x":1}, but c has {"x":2}: without ["x",1] and with ["x",2] besides.',
+      'At "set", a, b have [1,2,3], but c has [1,4]: without 2, 3 and with 4 added.',
+      'At "map", a, b have {"x":1}, but c has {"x":2}: without ["x",1] and with ["x",2] added.',
     ]);
     expect(
       checkReplicaStates([
         { name: 'a', entries: [['l', [1, 2]]] },
         { name: 'b', entries: [['l', [2, 1]]] },
       ]).violations[0]?.sentence,
-    ).toContain('the same in another order');
+    ).toContain('the same elements in a different order');
   });
 
   test('a missing key is a difference, but the order of object properties is not', () => {

@@ -43,7 +43,7 @@ function describeDifference(value: unknown, majorityValue: unknown): string {
     const [missing, extra] = [subtract(majorityValue, value), subtract(value, majorityValue)];
     if (missing.length === 0 && extra.length === 0) {
       return value.length === majorityValue.length
-        ? ': the same in another order'
+        ? ': the same elements in a different order'
         : ': different numbers of duplicates';
     }
     return `: ${describeChanges(missing, extra)}`;
@@ -61,7 +61,7 @@ function describeDifference(value: unknown, majorityValue: unknown): string {
 function describeChanges(missing: readonly unknown[], extra: readonly unknown[]): string {
   const parts: string[] = [];
   if (missing.length > 0) parts.push(`without ${missing.map(formatValue).join(', ')}`);
-  if (extra.length > 0) parts.push(`with ${extra.map(formatValue).join(', ')} besides`);
+  if (extra.length > 0) parts.push(`with ${extra.map(formatValue).join(', ')} added`);
   return parts.join(' and ');
 }
 

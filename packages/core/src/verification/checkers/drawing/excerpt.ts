@@ -20,8 +20,8 @@ export type Row =
 
 const MAX_SPANS = 16;
 /**
- * Limits for a truncated drawing: how many older operations that wrote the violation's observed value are kept, and how
- * many operations after the violation.
+ * Limits for a truncated drawing: the number of older writes of the value that the violation observed, and the number
+ * of operations after the violation.
  */
 const MAX_OLDER_WRITES = 4;
 const MAX_AFTER_VIOLATION = 3;
@@ -96,7 +96,7 @@ function selectSpansAndAxis(
   }
   const sortedPositions = [...positions].sort((a, b) => a - b);
   const { timesUs, faults = [], leaders = [] } = drawing;
-  assert(timesUs !== undefined || faults.length + leaders.length === 0, 'faults are placed by the times of the events');
+  assert(timesUs !== undefined || faults.length + leaders.length === 0, 'drawing faults or leaders requires timesUs');
   if (timesUs === undefined) {
     const moments = sortedPositions.map((position) => ({ position, timeUs: null }));
     return { axis: new Axis(moments), faults: [], leaders: [], omittedFaultCount: 0 };

@@ -45,7 +45,7 @@ describe('drawHtml', () => {
     );
     expect(html).toContain('<title>member 2: torn write, at 25 µs.</title>');
     expect(html).toContain('<title>member 1: leads, term 4, from 0 to the end.</title>');
-    expect(html).toContain('nobody knows whether it happened');
+    expect(html).toContain('outcome unknown');
   });
 
   it('marks the violation, links to it, and lists the longest legal order', () => {
@@ -61,7 +61,7 @@ describe('drawHtml', () => {
     const rows = [...drawHtml(DRAWING).matchAll(/<text class="label" x="\S+" y="(\S+)">([^<]*)</g)];
     expect(rows.map(([, , label]) => label)).toEqual([
       'm1 leads, term 4',
-      'p0 write x 1 (number 1 of the order)',
+      'p0 write x 1 (number 1 in the legal order)',
       'partition {1}|{2,3}',
       'p1 write x 2',
       'torn write',

@@ -46,7 +46,7 @@ export function drawHtml(drawing: HistoryDrawing): string {
     `<figure>${chartSvg(chart, { title: 'Operations and faults in order of time', times, anchor: 'operation' })}</figure>`,
     renderLongestOrder(drawing, chart),
     ...notes.map((note) => `<p>${escapeText(note)}</p>`),
-    `<details><summary>The same as text</summary><pre>${escapeMarkup(drawText({ ...drawing, widthColumns: 100 }))}</pre></details>`,
+    `<details><summary>Text version</summary><pre>${escapeMarkup(drawText({ ...drawing, widthColumns: 100 }))}</pre></details>`,
   ];
   return `<!doctype html>
 <html lang="en">
@@ -83,7 +83,7 @@ function renderLongestOrder({ violation }: HistoryDrawing, { marks }: Chart): st
     const words = `${escapeText(formatFullLabel(operation))} (${escapeText(formatClient(operation))})`;
     return `<li>${drawn.has(operation.invokedAt) ? linkTo(operation, words) : words}</li>`;
   });
-  return `<h2>The longest legal order</h2><p>Up to here one order explains every answer; nothing can come next that explains the marked one.</p>
+  return `<h2>The longest legal order</h2><p>This order explains every response so far, but no continuation explains the marked operation.</p>
 <ol start="${skipped + 1}">${items.join('\n')}</ol>`;
 }
 
@@ -190,12 +190,12 @@ function describe(
     const timeUs = timesUs?.[position];
     return timeUs === undefined ? `event ${position}` : `${formatDuration(timeUs)} (event ${position})`;
   };
-  const ends = outcome === 'info' ? 'nobody knows whether it happened' : `returned at ${when(completedAt)}`;
+  const ends = outcome === 'info' ? 'outcome unknown' : `returned at ${when(completedAt)}`;
   const orderIndex = violation?.longestOrder?.findIndex((each) => each.invokedAt === invokedAt) ?? -1;
   const isViolation = violation?.operation.invokedAt === invokedAt;
-  const verdict = isViolation ? ` The first that cannot be placed: ${printable(violation.sentence)}` : '';
+  const verdict = isViolation ? ` First operation that cannot be linearized: ${printable(violation.sentence)}` : '';
   return {
-    label: `${formatClient(operation)} ${formatFullLabel(operation)}${orderIndex < 0 ? '' : ` (number ${orderIndex + 1} of the order)`}`,
+    label: `${formatClient(operation)} ${formatFullLabel(operation)}${orderIndex < 0 ? '' : ` (number ${orderIndex + 1} in the legal order)`}`,
     text: `Process ${printable(String(clientOf(operation)))}: ${formatFullLabel(operation)}. Invoked at ${when(invokedAt)}, ${ends}.${verdict}`,
     tone: isViolation ? 'bad' : TONES[outcome],
   };

@@ -43,7 +43,7 @@ export interface SpaceTimeDrawing {
 export interface SpaceTimeText extends SpaceTimeDrawing {
   /** Width in columns, at least 40. Default: 80. */
   readonly widthColumns?: number;
-  /** Whether to use only ASCII characters. Default: no. */
+  /** Whether to use only ASCII characters. Default: false. */
   readonly ascii?: boolean;
 }
 

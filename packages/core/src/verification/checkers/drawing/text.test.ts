@@ -123,7 +123,7 @@ describe('drawText', () => {
     expect(Math.max(...lines.map(displayWidth))).toBeLessThanOrEqual(80);
   });
 
-  it('never exceeds widthColumns, whatever keys and values are, and every operation has one line', () => {
+  it('never exceeds widthColumns and draws one line per operation, for any keys and values', () => {
     const anything = fc.oneof(fc.string({ unit: 'grapheme' }), fc.jsonValue());
     fc.assert(
       fc.property(fc.array(fc.tuple(fc.string({ unit: 'binary' }), anything), { maxLength: 20 }), (pairs) => {
@@ -192,7 +192,7 @@ describe('drawText with a long history', () => {
     expect(text).not.toContain('⋮');
   });
 
-  it('shows its start and its end if there is no violation', () => {
+  it('shows the first and last operations if there is no violation', () => {
     const text = drawText({ operations: sequence(200, () => ({})), maxOperations: 6 });
     expect(text.match(/write x \d+|⋮ .*/g)).toEqual([
       ...[

@@ -20,7 +20,7 @@ import type { DrawnOperation, FaultSpan, HistoryDrawing, LeaderSpan } from './hi
 export interface TextDrawing extends HistoryDrawing {
   /** Width in columns, at least 40. Default: 80. */
   readonly widthColumns?: number;
-  /** Whether to use only ASCII characters, which every terminal and log supports. Default: no. */
+  /** Whether to use only ASCII characters, which every terminal and log supports. Default: false. */
   readonly ascii?: boolean;
 }
 

@@ -100,7 +100,7 @@ test.each([
   ['{:a 1 :a 2}', 'has a map with the key ":a" twice'],
   ['#:person [1]', 'has a namespace without a map after it'],
   ['#', 'has a "#" with nothing to read after it'],
-  ['#_', 'ends in the middle'],
+  ['#_', 'ends unexpectedly'],
 ])('%s is rejected (F3)', (text, message) => {
   expect(() => read(text)).toThrow(message);
 });

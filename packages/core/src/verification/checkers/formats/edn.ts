@@ -78,7 +78,7 @@ export class EdnReader {
     const character = this.#text[this.#position];
     switch (character) {
       case undefined:
-        throw this.#createError('ends in the middle: something is not closed');
+        throw this.#createError('ends unexpectedly: a form is not closed');
       case '(':
       case '[':
         return this.#readItems(CLOSING[character] as string, depth);
@@ -98,7 +98,7 @@ export class EdnReader {
       case ')':
       case ']':
       case '}':
-        throw this.#createError(`has a "${character}" that closes nothing`);
+        throw this.#createError(`has a "${character}" with no matching opening bracket`);
       default:
         return encodeAtom(this.#match(TOKEN));
     }

@@ -64,7 +64,7 @@ export class EventCollector {
 
   /**
    * Returns the process for a client's number or name. Some programs write all numbers as strings, so "1" is 1. A name
-   * gets a provisional number until `finish` knows which ones are free. Throws `MalformedHistory`.
+   * gets a provisional number until `finish` knows which numbers are free. Throws `MalformedHistory`.
    */
   processOf(client: unknown, line: number): number {
     const unquoted = unquoteNumber(client);
@@ -72,7 +72,7 @@ export class EventCollector {
     const isNumber = typeof unquoted === 'number' || JSON.isRawJSON(unquoted);
     const name = isNumber ? canonical(unquoted) : unquoted;
     if (typeof name !== 'string' || name.trim() === '') {
-      const found = client === undefined || client === null ? '' : `, but ${canonical(client)}`;
+      const found = client === undefined || client === null ? '' : `, only ${canonical(client)}`;
       throw malformed(`line ${line}`, `has no process${found}: give each client a number or a name`);
     }
     if (!this.#provisionalNumbers.has(name)) this.#provisionalNumbers.set(name, -1 - this.#provisionalNumbers.size);
@@ -102,7 +102,7 @@ export class EventCollector {
   }
 
   /**
-   * Checks that the file's event indexes increase. If they do not, it may hold several runs that each start from the
+   * Checks that the file's event indexes increase. If they do not, the file may hold several runs that each start from the
    * initial state.
    */
   checkIndexOrder(index: unknown, line: number): void {
@@ -110,7 +110,7 @@ export class EventCollector {
     if (index <= this.#lastIndex) {
       const order = `line ${line} has the index ${index} after ${this.#lastIndex}`;
       this.markUncertain(
-        `${order}: if the file holds several runs, check each by itself; else put the events in order`,
+        `${order}: if the file holds several runs, check each run separately; otherwise put the events in order`,
       );
     }
     this.#lastIndex = index;
@@ -144,7 +144,7 @@ export class EventCollector {
     for (const [f, line] of this.#nemesisCalls) {
       if (!this.events.some((event) => event.f === f)) continue;
       this.markUncertain(
-        `line ${line} is a ${canonical(f)} of "nemesis", which is left out: if that is a client, rename it`,
+        `line ${line} is a ${canonical(f)} by "nemesis", whose events are skipped: if that process is a client, rename it`,
       );
     }
     const numberedEvents = this.#assignProcessNumbers();
@@ -156,7 +156,7 @@ export class EventCollector {
       // The missing event was probably in a line that could not be read.
       throw this.#uncertaintyReason === null
         ? error
-        : malformed('the events do not fit together:', this.#uncertaintyReason, error);
+        : malformed('the events do not pair up:', this.#uncertaintyReason, error);
     }
     const leftOut = [...this.#skippedLines].map(([what, found]): LeftOut => ({ what, ...found }));
     return { events, where, leftOut, doubt: this.#uncertaintyReason };

@@ -92,12 +92,12 @@ describe('EDN (F2)', () => {
   });
 
   test.each([
-    ['[{:process 0 :type :invoke\n :f :read', /^line 2 ends in the middle: something is not closed/],
+    ['[{:process 0 :type :invoke\n :f :read', /^line 2 ends unexpectedly: a form is not closed/],
     ['{:process 0 :type}', /^line 1 has a map with a key and no value/],
-    ['\n\n]', /^line 3 has a "]" that closes nothing/],
+    ['\n\n]', /^line 3 has a "]" with no matching opening bracket/],
     ['["abc', /^line 1 has a string that is not closed/],
     ['["\\q"]', /^line 1 has a string with the unknown escape "\\q"/],
-    ['[', /^line 1 ends in the middle/],
+    ['[', /^line 1 ends unexpectedly/],
     ['['.repeat(10_000), /^line 1 is nested more than 200 deep/],
     ['[1 2]', /^line 1 is not a map/],
     ['{:process 0 :type :invoke :value 1}', /^line 1 has no :f/],
@@ -112,7 +112,7 @@ describe('EDN (F2)', () => {
 
 describe('malformed files are rejected with a line number (F3)', () => {
   test.each([
-    ['log', 'nothing of the kind', /^the file holds no operation as Jepsen logs them/],
+    ['log', 'nothing of the kind', /^the file holds no operations in the Jepsen log format/],
     ['log', 'INFO  jepsen.util - 0\t:invoke\t:cas\t[0 1', /^line 1 has a value that cannot be read/],
     [
       'log',
@@ -276,7 +276,7 @@ describe('skipped lines are counted, and one that may be an event makes the verd
       ['invoke', 'b'],
     ]);
     expect(readHistory(`${columns}\n0\tok\t:write\t"b"`).doubt).toMatch(/^line 4 looks like an operation/);
-    expect(() => readHistory('0 :invoke write 1\n0\t:ok\t:write\t1')).toThrow(/do not fit together: line 1 looks like/);
+    expect(() => readHistory('0 :invoke write 1\n0\t:ok\t:write\t1')).toThrow(/do not pair up: line 1 looks like/);
   });
 });
 
@@ -301,6 +301,6 @@ describe('the histories of polder maelstrom (F6)', () => {
 
   test('an unsupported workload is rejected with the reason', () => {
     const text = `${event('invoke', 'broadcast', 1)}\n${event('ok', 'broadcast', 1, null)}`;
-    expect(() => readHistory(text)).toThrow(/^line 2 is "broadcast" of a run of polder maelstrom/);
+    expect(() => readHistory(text)).toThrow(/^line 2 is "broadcast" from a run of polder maelstrom/);
   });
 });

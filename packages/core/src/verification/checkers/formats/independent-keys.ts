@@ -28,7 +28,7 @@ export function separateKeys(
       const key = pendingKeys.get(process) ?? '';
       if (type !== 'ok' || value === null || value === undefined) return { ...event, key };
       if (isPair(value) && formatKey(value[0]) === key) return { ...event, key, value: value[1] };
-      throw malformed(describePosition(position), `answers without the key ${key}: write [${key} value]`);
+      throw malformed(describePosition(position), `has a result without the key ${key}: write [${key} value]`);
     }
     const [name, innerValue] = value as readonly [unknown, unknown];
     const key = formatKey(name);

@@ -50,8 +50,8 @@ export function parseJepsenLog(text: string): RecordedHistory {
     }
   }
   if (collector.events.length > 0) return collector.finish();
-  const advice = 'name the format if it is another, or write lines such as "0 :invoke :read nil"';
-  throw malformed('the file', `holds no operation as Jepsen logs them: ${advice}`);
+  const advice = 'specify a different format, or write lines such as "0 :invoke :read nil"';
+  throw malformed('the file', `holds no operations in the Jepsen log format: ${advice}`);
 }
 
 /**

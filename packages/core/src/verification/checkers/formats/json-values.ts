@@ -52,7 +52,7 @@ export function* parseJsonValues(text: string): Generator<JsonValue, void> {
     advanceTo(end);
   }
   if (arrayStartLine > 0)
-    throw malformed(`line ${arrayStartLine}`, 'begins a JSON array that does not end: the file is cut short');
+    throw malformed(`line ${arrayStartLine}`, 'begins a JSON array that is never closed: the file is truncated');
 }
 
 /** Removes the trailing comma from a line that holds one array element. */

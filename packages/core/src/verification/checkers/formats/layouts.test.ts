@@ -33,15 +33,15 @@ const ednLines = (events: readonly Event[]): string[] =>
 
 const LAYOUTS: Readonly<Record<string, (events: readonly Event[]) => string>> = {
   'JSON lines': (events) => events.map((event) => JSON.stringify(event)).join('\n'),
-  'JSON lines with a comma too many': (events) =>
+  'JSON lines with trailing commas': (events) =>
     events.map((event) => JSON.stringify(event).replace(/\}$/, ', }')).join('\n'),
-  'JSON lines of a program that writes all numbers as texts': (events) =>
+  'JSON lines with all numbers written as strings': (events) =>
     events
       .map((event, i) => JSON.stringify({ ...event, process: `${event.process}`, index: `${i}`, time: `${i}` }))
       .join('\n'),
-  'JSON lines with capitals': (events) =>
+  'JSON lines with upper-case event types': (events) =>
     events.map((event) => JSON.stringify({ ...event, type: event.type.toUpperCase() })).join('\n'),
-  'an indented array with commas too many': (events) =>
+  'an indented array with trailing commas': (events) =>
     JSON.stringify(events, null, 2).replace(/(?<=[^\s[{,])(?=\n *[\]}])/g, ','),
   'a JSON array': (events) => JSON.stringify(events),
   'an indented array': (events) => JSON.stringify(events, null, 2),
@@ -52,13 +52,13 @@ const LAYOUTS: Readonly<Record<string, (events: readonly Event[]) => string>> = 
 };
 
 const WHITESPACE_VARIANTS: Readonly<Record<string, (text: string) => string>> = {
-  'as it is': (text) => text,
+  'without changes': (text) => text,
   'with CRLF': (text) => text.replaceAll('\n', '\r\n'),
   'with CR': (text) => `${text}\n`.replaceAll('\n', '\r'),
   'with empty lines': (text) => `\n\n${text.replaceAll('\n', '\n\n')}\n \n`,
-  'with blanks at the ends': (text) => text.replaceAll('\n', ' \t\n'),
+  'with trailing whitespace': (text) => text.replaceAll('\n', ' \t\n'),
   'with a title': (text) => `Run 17 (draft), 10:30\n\n${text}`,
-  'in a fence': (text) => `\`\`\`\n${text}\n\`\`\`\n`,
+  'in a Markdown code fence': (text) => `\`\`\`\n${text}\n\`\`\`\n`,
 };
 
 const utf16 = (text: string): Uint8Array => new Uint8Array(Uint16Array.from(text, (unit) => unit.charCodeAt(0)).buffer);
@@ -97,7 +97,6 @@ test('a history parses the same in any layout, line ending and encoding (F1)', (
 });
 
 test('a randomly corrupted file either parses or throws MalformedHistory (F3)', () => {
-  // An edit is a splice: at offset `at`, it deletes `gone` characters and inserts the string `put`.
   const edit = fc.record({
     at: fc.nat(),
     gone: fc.nat(5),

@@ -18,8 +18,8 @@ export function isMaelstromCompletion(event: Fields): boolean {
 export function convertMaelstromCompletion(event: Fields, line: number): Fields {
   const { f, type, value, result } = event;
   if (!SUPPORTED_FUNCTIONS.includes(f)) {
-    const explanation = 'whose workload has rules of its own: its verdict is in results.json, beside the history';
-    throw malformed(`line ${line}`, `is ${JSON.stringify(f)} of a run of polder maelstrom, ${explanation}`);
+    const explanation = 'whose workload has its own checker: the verdict is in results.json, beside the history';
+    throw malformed(`line ${line}`, `is ${JSON.stringify(f)} from a run of polder maelstrom, ${explanation}`);
   }
   const { key, value: argument } = parseRequest(value);
   const completionValue = f === 'read' || f === 'txn' ? result : argument;

@@ -33,7 +33,7 @@ export function readHistory(source: string | Uint8Array, format?: string): Recor
       return parseEdnHistory(text);
     case null:
       throw Object.assign(
-        malformed('the file', `is in none of the known formats: write JSON lines, or name it (${FORMATS.join(', ')})`),
+        malformed('the file', `is in none of the known formats: write JSON lines, or specify the format (${FORMATS.join(', ')})`),
         { knownFormats: FORMATS },
       );
     default:

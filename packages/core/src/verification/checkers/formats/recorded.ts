@@ -13,6 +13,7 @@ export interface RecordedHistory {
   readonly events: HistoryEvent[];
   /** Names the line of a position, as in "line 7". Pass it to the checkers as `where`. */
   readonly where: Where;
+  /** The lines that the parser skipped, by category. */
   readonly leftOut: readonly LeftOut[];
   /**
    * A reason to distrust any verdict on these events, or null. For example, a line that may be an event could not be

@@ -10,8 +10,8 @@ export interface Edge {
 }
 
 /**
- * An immutable directed graph in compressed sparse row form. Nodes below `plainNodes` are the items to be ordered; all
- * others are junctions. A junction encodes "each of these precedes each of those" with a linear instead of a quadratic
+ * An immutable directed graph in compressed sparse row form. Nodes below `plainNodeCount` are the items to be ordered; all
+ * others are junctions. A junction encodes "every node in A precedes every node in B" with a linear instead of a quadratic
  * number of edges. Junctions do not count towards the length of a cycle.
  */
 export class Digraph {

@@ -45,7 +45,10 @@ const graphs = fc
     return { graph: buildGraph(arrows, junctions), arrows: all };
   });
 
-/** Returns the length of the shortest closed walk of this shape, by brute force. */
+/**
+ * Returns the length of the shortest closed walk of this shape, by brute force. A partial walk ends at node `at`, and
+ * is `guarded` if its last edge has a label in `nonAdjacentLabels`.
+ */
 function bruteForceShortest(
   arrows: readonly EdgeTuple[],
   { start, rest, nonAdjacentLabels = 0 }: CycleShape,
@@ -107,7 +110,7 @@ describe('cycles', () => {
   );
 
   test(
-    'two nodes share a component exactly if they can reach each other',
+    'two nodes share a component if and only if they can reach each other',
     () => {
       fc.assert(
         fc.property(graphs, ({ graph, arrows }) => {

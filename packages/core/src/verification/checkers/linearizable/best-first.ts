@@ -65,7 +65,7 @@ export class BestFirst {
 
   /** The possible configurations after the last return that could be explained. */
   get frontier(): Configurations {
-    return defined(this.#rounds.at(-1), 'the newest round is never forgotten').round.results;
+    return defined(this.#rounds.at(-1), 'the newest round is never evicted').round.results;
   }
 
   /** Runs until the search's total effort reaches `maxEffort`. */
@@ -77,7 +77,7 @@ export class BestFirst {
       const bestBucket = this.#queue.at(-1);
       if (bestBucket === undefined) return this.#firstRoundIndex === 0 ? 'impossible' : 'lost';
       const [record, roundIndex] = [bestBucket.pop(), bestBucket.pop()];
-      assert(record !== undefined && roundIndex !== undefined, 'what waits is a pair');
+      assert(record !== undefined && roundIndex !== undefined, 'queue entries come in pairs');
       if (record >= 0) {
         this.#search.expand(this.#roundAt(roundIndex).round, record);
         this.#enqueueNew(roundIndex);
@@ -169,7 +169,7 @@ function countRecords({ round }: TrackedRound): number {
   return RECORDS_PER_ROUND + round.seen.count + round.results.count;
 }
 
-/** Returns how many operations are placed but have not returned. */
+/** Returns how many operations are linearized but have not returned. */
 function countPlaced({ data, stride, words }: Configurations, index: number): number {
   const first = index * stride + PLACED;
   let placed = 0;

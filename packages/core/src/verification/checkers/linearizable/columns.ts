@@ -104,7 +104,7 @@ export function validateCall(
   if (okEvent !== null && kind.answers && okEvent.value === undefined) {
     throw malformed(
       describePosition(position),
-      `completes a ${invoke.f} without a value: write what was answered, or null`,
+      `completes a ${invoke.f} without a value: record the result, or null`,
     );
   }
   const call = {
