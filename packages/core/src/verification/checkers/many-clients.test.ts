@@ -82,7 +82,7 @@ test('a log to which 50 clients append is checked using the order that reads rev
 });
 
 test.each(['first', 'last'])(
-  'an obvious violation that comes %s is found without solving a hard key (L8)',
+  'an obvious violation is found without solving a hard key (violation comes %s) (L8)',
   (position) => {
     const call = { index: 0, process: 99, f: 'dequeue', key: 'plain', time: 0 };
     const obviousViolation: HistoryEvent[] = [

@@ -44,7 +44,8 @@ export function buildVerdict<Violation>(
 }
 
 /**
- * Returns a `Map` key that is equal exactly for equal JSON values. Primitives, the most common case, are their own key.
+ * Returns a `Map` key. Two keys are equal if and only if their JSON values are. Primitives, the most common case, are
+ * their own key.
  */
 export function toMapKey(input: unknown): unknown {
   const value = toStoredValue(input);
@@ -101,12 +102,12 @@ export function whyAmbiguous(operations: readonly RecordedOperation[]): string |
     if (operation.outcome === 'fail' || operation.f === 'read') continue;
     const value = getWrittenValue(operation) ?? null;
     if (value === null)
-      return `${describeOperation(operation)} looks like the initial value: write a value, also to delete`;
+      return `${describeOperation(operation)} looks like the initial value: write a non-null value, even for a delete`;
     const name = canonical([operation.key, value]);
     const other = writers.get(name);
     if (other !== undefined) {
       const bothWrites = `${describeOperation(other)} and ${describeOperation(operation)}`;
-      return `${bothWrites} write the same: write each value of a key once, so that a read identifies its writer`;
+      return `${bothWrites} write the same value: write each value of a key once, so that a read identifies its writer`;
     }
     writers.set(name, operation);
   }

@@ -107,7 +107,7 @@ describe('explore', () => {
   });
 });
 
-/** A model that counts up to `end`, where only a self-loop remains. The value `broken` violates its invariant. */
+/** A model that counts up to `end`, where only a self-loop remains. Reaching `badValue` violates its invariant. */
 function counter(end: number, broken = -1): Model<number, 'count' | 'stand'> {
   return {
     initial: () => [0],

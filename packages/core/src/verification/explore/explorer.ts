@@ -1,5 +1,5 @@
 /**
- * Visits every state of a model, nearest first, so that the first violation found is one of the shortest.
+ * Visits every state of a model, breadth first, so that the first violation found is one of the shortest.
  *
  *   level n ──► each state ──► each action ──► a known state: nothing
  *                                         └──► a new state: number it, check it, add it to level n + 1
@@ -248,7 +248,7 @@ export class Explorer<State, Action> {
         isFound = true;
         break;
       }
-      assert(isFound, 'a model gives the same actions and states each time it is asked');
+      assert(isFound, 'the actions and transitions of a model are deterministic');
     }
     return { actions, described: actions.map((action) => this.#model.describe(action)), state };
   }

@@ -19,7 +19,7 @@ export class Interned<T> {
   }
 
   at(id: number): T {
-    return defined(this.#values[id], 'a number was given out');
+    return defined(this.#values[id], 'the id has been assigned');
   }
 }
 

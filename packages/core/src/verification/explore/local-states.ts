@@ -68,7 +68,7 @@ export class LocalStates<Message> {
   readonly #ignored = new Map<number, boolean>();
 
   constructor(system: ExplorableSystem<Message>, bounds: SystemBounds) {
-    assert(bounds.proposals <= PROPOSALS_MAX, 'a small scope has few proposals');
+    assert(bounds.proposals <= PROPOSALS_MAX, 'the bound on proposals is within the supported maximum');
     this.#system = system;
     this.#bounds = bounds;
   }
@@ -130,7 +130,7 @@ export class LocalStates<Message> {
       case 'crash':
         return this.#boot(member, nowUs, { ...view.disk, boot: view.disk.boot + 1 });
       case 'persist': {
-        const { mark } = defined(local.pending[0], 'something waits to become durable');
+        const { mark } = defined(local.pending[0], 'a write is pending');
         return this.#run(makeDurable(local, mark), { type: 'persisted', mark });
       }
       case 'timeout':

@@ -1,8 +1,8 @@
 /** The model that the explorer checks: initial states, the actions enabled in each state, and the properties. */
 
 /**
- * A state as a string or as 32-bit integers (a byte array counts, too). Two states have equal encodings exactly if they
- * are equal.
+ * A state as a string or as 32-bit integers (a byte array counts, too). Two encodings are equal if and only if their
+ * states are.
  */
 export type Encoding = string | ArrayLike<number>;
 

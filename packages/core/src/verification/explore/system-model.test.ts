@@ -32,7 +32,10 @@ class Elector implements Replica<Message> {
   readonly #members: readonly number[];
   readonly #outbox: Outbox<Message>;
   #votedFor = 0;
-  /** Sequence number of the latest write. A message sent with `after: mark` is held until that write is durable. */
+  /**
+   * Sequence number of the latest write. A message sent with this number as `after` is held until that write is
+   * durable.
+   */
   #mark = 0;
   #grants: number[] = [];
 

@@ -112,7 +112,7 @@ export class SystemModel<Message> implements Model<SystemState, SystemAction> {
     }
     const [duplicates, drops] = [left('duplicates'), left('drops')];
     for (let i = 0; i < network.length; i++) {
-      const envelope = defined(network[i], 'it is under way');
+      const envelope = defined(network[i], 'the envelope is in flight');
       if (envelope === network[i - 1] || this.#locals.receiver(envelope) > touched) continue;
       actions.push({ type: 'deliver', envelope });
       if (duplicates) actions.push({ type: 'duplicate', envelope });
@@ -146,8 +146,8 @@ export class SystemModel<Message> implements Model<SystemState, SystemAction> {
   }
 
   /**
-   * Returns the envelopes in flight after removing `taken` and adding `sends`, in ascending order. Messages that their
-   * receivers will always ignore are dropped.
+   * Returns the envelopes in flight after removing `consumedEnvelope` and adding `sends`, in ascending order. Messages
+   * that their receivers will always ignore are dropped.
    */
   #inFlight(from: SystemState, members: readonly number[], taken: number, sends: readonly number[]): number[] {
     const network: number[] = [];

@@ -19,6 +19,7 @@ export interface ExplorableSystem<Message> {
    * depends only on what it loads and receives.
    */
   create(member: number, outbox: Outbox<Message>): Replica<Message>;
+  /** Returns the ID of the member's data directory. */
   directoryOf(member: number): number;
   /** Returns what the member's disk holds before its first start. */
   disk(member: number): Recovered;

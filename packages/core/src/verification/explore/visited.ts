@@ -23,11 +23,11 @@ const INITIAL_SLOTS = 1 << 12;
 const STATES_MAX = 0xfffffffe;
 
 /**
- * Stores fingerprints instead of whole states, in 18 to 24 bytes for each state. 12 of them hold the fingerprint's two
+ * Stores fingerprints instead of whole states, in 18 to 24 bytes for each state. Twelve bytes hold the fingerprint's two
  * halves and the parent, in pages that are never copied. The rest is an open-addressed table with slots of 4 bytes,
  * between 35 % and 70 % full.
  *
- * If two states have the same fingerprint, the later one counts as visited, and states that only it leads to are
+ * If two states have the same fingerprint, the later one counts as visited, and states reachable only through it are
  * missed. Among n states this happens with a probability of about n² / 2^65: 3 in a million for ten million states.
  * This can hide a violation but never invent one, because a counterexample is replayed before it is reported.
  */
@@ -68,7 +68,7 @@ export class VisitedFingerprints implements Visited {
     assert(this.#slots[this.#freeSlot] === 0, 'append follows a find that found nothing');
     const indexInPage = this.#size % STATES_PER_PAGE;
     if (indexInPage === 0) this.#pages.push(new Uint32Array(STATES_PER_PAGE * FIELDS_PER_STATE));
-    const page = defined(this.#pages.at(-1), 'a page was made');
+    const page = defined(this.#pages.at(-1), 'a page has been allocated');
     page[indexInPage * FIELDS_PER_STATE] = this.#fingerprint.low;
     page[indexInPage * FIELDS_PER_STATE + 1] = this.#fingerprint.high;
     page[indexInPage * FIELDS_PER_STATE + 2] = parent + 1;

@@ -7,7 +7,7 @@ export const USED = 1;
 export const TRACE = 2;
 export const PLACED = 3;
 
-/** Replaces the state of a record that another one dominates. */
+/** Sentinel stored in the state field of a record that another record dominates. */
 export const SUPERSEDED = -1;
 
 /** Up to this many records are scanned linearly, without hash buckets. */
@@ -26,6 +26,7 @@ const EMPTY = new Int32Array(0);
  * dominates B if A has used a subset of B's indeterminate operations and covers a superset of B's covered ones.
  */
 export class Configurations {
+  /** Number of 32-bit words in each bitmask. */
   readonly words: number;
   readonly stride: number;
   data: Int32Array;
@@ -123,7 +124,7 @@ export class Configurations {
 
   /** Adds a record. Returns false, without adding it, if an existing record dominates it. */
   add(record: Int32Array, used: UsedSets): boolean {
-    assert(record.length === this.stride, 'a record has the words of its set');
+    assert(record.length === this.stride, 'the record length matches the stride');
     if (this.#buckets === 0) {
       if (this.count <= MAX_LINEAR_SCAN) {
         for (let i = 0; i < this.count; i++) if (!this.#checkDominance(i, record, used)) return false;

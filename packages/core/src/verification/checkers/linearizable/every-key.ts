@@ -26,7 +26,7 @@ interface UnfinishedSearch {
 
 /**
  * Checks all keys round-robin with growing limits (iterative deepening), so that an obvious violation on one key does
- * not wait for the searches of difficult ones.
+ * not wait for the searches of difficult keys.
  */
 export class AllKeysSearch {
   /** The earliest violation found: its key, and the operation that cannot be linearized. */

@@ -20,7 +20,7 @@ export function explainViolation(
 
 /** A generic explanation that does not refer to other operations. */
 export function explainGenerically(operation: Operation): string {
-  return `${describeWithEvents(operation)}, but no order of the operations so far explains both that and the answers before it.`;
+  return `${describeWithEvents(operation)}, but no order of the operations so far explains both this response and the earlier ones.`;
 }
 
 const ADVICE = 'use more keys or fewer concurrent clients';
@@ -85,7 +85,7 @@ function explainRegisterViolation(
   );
   if (possibleWriters.length === 0 && observed !== initialValue) {
     const failed = writers.some((other) => other.invokedAt < operation.completedAt);
-    return `${start}, but ${failed ? 'the only operation to write that had failed' : 'nobody had written that by then'}.`;
+    return `${start}, but ${failed ? 'the only operation to write that value had failed' : 'nobody had written that by then'}.`;
   }
   const earlierWrites = keyOperations.filter((other) => other.f !== 'read' && other.completedAt < operation.invokedAt);
   const latestWrite = earlierWrites
@@ -96,7 +96,7 @@ function explainRegisterViolation(
     const acknowledged = `was acknowledged at event ${latestWrite.completeIndex}, before that began`;
     return `${start}, but ${writeDescription} ${acknowledged}, and no order of the operations brings ${formatValue(observed)} back.`;
   }
-  return `${start}, but no order of the operations so far explains both that and the answers before it.`;
+  return `${start}, but no order of the operations so far explains both this response and the earlier ones.`;
 }
 
 /** Describes an element of the result that no operation can have added, or returns null. */
@@ -114,7 +114,7 @@ function describeMissingElement(
     if (other.f !== 'read' && other.f !== 'dequeue') addedValues.add(canonical(other.value));
   }
   const missing = observedValues.find((value) => value !== null && !addedValues.has(canonical(value)));
-  return missing === undefined ? null : `nobody had put ${canonical(missing)} there by then`;
+  return missing === undefined ? null : `no operation had put ${canonical(missing)} there by then`;
 }
 
 function describeOutcome(operation: Operation): string {

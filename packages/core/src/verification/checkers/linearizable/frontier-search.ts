@@ -46,8 +46,8 @@ export interface Round {
 
 const NO_CALL: Call = { f: '', key: '', argument: undefined, result: undefined };
 /**
- * The tables are garbage-collected when they exceed both this many records and `GROWTH` times their size after the last
- * collection.
+ * The tables are garbage-collected when they exceed both this many records and `GC_GROWTH_FACTOR` times their size
+ * after the last collection.
  */
 const MINIMUM_WEIGHT = 8192;
 const GROWTH = 4;
@@ -61,15 +61,15 @@ export const STEPS_PER_STATE = 1_000;
 
 /**
  * Linearizes one object just in time (Lowe, "Testing for linearizability", 2017, section 5). The frontier contains
- * every configuration that the operations returned so far may have left. It changes only when an operation returns:
- * then the search tries the orders of operations in progress that end with this one.
+ * every configuration that is consistent with the responses seen so far. It changes only when an operation returns:
+ * then the search tries the orders of operations in progress that end with the returning operation.
  *
- * Three reductions speed up the search without losing an answer:
+ * Three reductions speed up the search without changing the verdict:
  * - A read that is possible in the current state, or a write hidden by the write being placed, is *covered*: when it
  *   returns, it may count as placed at this moment. It is not placed eagerly, because its effect may still be needed.
  * - If the model allows it, operations are placed early only if others depend on their effect (`candidates.ts`).
- * - Operations of unknown outcome that do the same count as one kind. If two configurations differ only in what they
- *   used or cover, only the better one is kept (`configurations.ts`).
+ * - Operations of unknown outcome with equal calls count as one kind. If two configurations differ only in what they
+ *   used or cover, only the dominant one is kept (`configurations.ts`).
  */
 export class FrontierSearch {
   /** Number of configurations explored. */
@@ -153,7 +153,7 @@ export class FrontierSearch {
     return pending;
   }
 
-  /** Supplies the response of an operation that was opened with `awaited`, that is, before its response was known. */
+  /** Supplies the response of an operation that was opened with `awaitsResponse`, that is, before its response was known. */
   setResponse(pending: Pending, call: Call): void {
     pending.call = call;
     pending.action = this.#machine.action(call);
@@ -411,8 +411,8 @@ export class FrontierSearch {
   }
 
   /**
-   * Covers every other pending write that the action `by` overwrites. Returns whether there was such a write. If so,
-   * `by` is worth placing even if it leaves the state unchanged.
+   * Covers every other pending write that `action` overwrites. Returns whether there was such a write. If so, `action`
+   * is worth placing even if it leaves the state unchanged.
    */
   #coverOverwritten(by: number): boolean {
     if (!this.#machine.overwrites(by)) return false;
@@ -435,7 +435,7 @@ export class FrontierSearch {
     for (let bit = 0; bit < 32; bit++) {
       if ((mask & (1 << bit)) === 0) continue;
       const operation = this.#round.pending[32 * word + bit]?.operation;
-      assert(this.#trace !== null && operation !== undefined, 'a trace notes what is under way');
+      assert(this.#trace !== null && operation !== undefined, 'a traced slot holds a pending operation');
       this.#successor[TRACE] = this.#trace.add(this.#successor[TRACE] as number, operation, way);
     }
   }

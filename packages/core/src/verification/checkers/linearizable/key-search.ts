@@ -83,7 +83,7 @@ export class KeySearch {
 
   /**
    * Runs until the search's total effort reaches `maxEffort`. Returns null if that was not enough. Operations that
-   * return at `before` or later are ignored.
+   * return at `endPosition` or later are ignored.
    */
   run(maxEffort: number, before = Number.POSITIVE_INFINITY): KeySearchResult | null {
     this.#endPosition = before;

@@ -120,7 +120,7 @@ class InternedMachine implements Machine {
   }
 
   translateState(state: number, other: Machine): number {
-    assert(other instanceof InternedMachine && other.#model === this.#model, 'a state stays within its model');
+    assert(other instanceof InternedMachine && other.#model === this.#model, 'both machines have the same model');
     return other.#stateId(this.#states[state]);
   }
 
@@ -136,6 +136,6 @@ class InternedMachine implements Machine {
   }
 
   #call(action: number): Call {
-    return defined(this.#calls[action], 'an action is one of the calls seen');
+    return defined(this.#calls[action], 'the action has been interned');
   }
 }

@@ -86,7 +86,7 @@ export class RegisterMachine implements Machine {
   }
 
   translateState(state: number, other: Machine): number {
-    assert(other instanceof RegisterMachine, 'a state stays within its model');
+    assert(other instanceof RegisterMachine, 'both machines have the same model');
     return other.#valueId(this.#values[state]);
   }
 

@@ -25,7 +25,7 @@ export class UnknownKinds {
   }
 
   kind(kind: number): UnknownKind {
-    return defined(this.#kinds[kind], 'a kind is one of those invoked');
+    return defined(this.#kinds[kind], 'the kind has been registered');
   }
 
   /** Adds an operation of unknown outcome and returns its kind. */
@@ -49,7 +49,7 @@ export class UnknownKinds {
 
   /** Undoes one `add`. */
   undoAdd(action: number): void {
-    this.kind(defined(this.#kindByAction.get(action), 'what is recalled was added')).operations.pop();
+    this.kind(defined(this.#kindByAction.get(action), 'the action being undone was added before')).operations.pop();
   }
 
   /**

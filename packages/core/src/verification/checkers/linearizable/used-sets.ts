@@ -21,7 +21,7 @@ export class UsedSets {
   }
 
   kinds(set: number): readonly number[] {
-    return defined(this.#sets[set], 'a used set is one of those made');
+    return defined(this.#sets[set], 'the set has been interned');
   }
 
   with(set: number, kind: number): number {

@@ -45,7 +45,7 @@ export const APPEND_LOG: Model<LogNode> = {
   },
   complaint({ f, argument, result }: Call): string | null {
     if (f === 'append') {
-      return argument === undefined ? 'appends no value: write the value' : validateEcho(f, argument, result);
+      return argument === undefined ? 'appends no value: specify the value' : validateEcho(f, argument, result);
     }
     if (result === undefined || result === null || Array.isArray(result)) return null;
     return 'reads something other than a list: write the whole log as a list, or choose the model text';

@@ -21,9 +21,9 @@ export const COUNTER: Model<number> = {
   complaint({ f, argument, result }: Call): string | null {
     if (f === 'read') {
       if (result === undefined || result === null || Number.isSafeInteger(result)) return null;
-      return 'reads something other than an integer: write the sum';
+      return 'reads something other than an integer: record the sum';
     }
-    if (f === 'add' && !Number.isSafeInteger(argument)) return 'adds a value that is not an integer: write an integer';
+    if (f === 'add' && !Number.isSafeInteger(argument)) return 'adds a value that is not an integer: use an integer';
     return f === 'add' ? validateEcho(f, argument, result) : null;
   },
   // The dependencies that an operation produces and consumes, which prune the search (see `Model.gives`).

@@ -13,7 +13,7 @@ export interface FirstValues {
   readonly firstValues?: ReadonlyMap<string, unknown>;
 }
 
-/** Returns the model for each key, which starts with the given value. Throws `InvalidFirstValue`. */
+/** Returns a function that maps each key to a model with that key's initial value. Throws `InvalidFirstValue`. */
 export function modelByKey(model: Model, { firstValue, firstValues }: FirstValues): (key: string) => Model {
   const defaultModel = firstValue === undefined ? model : withInitialValue(model, firstValue);
   const modelsByKey = new Map([...(firstValues ?? [])].map(([key, value]) => [key, withInitialValue(model, value)]));
@@ -96,7 +96,7 @@ const EMPTY_DESCRIPTIONS: ReadonlyMap<string, string> = new Map([
 
 /**
  * Describes the initial value assumed for a violating operation's key, as in `Verdict.assumed`. Returns null if that
- * value was given, or if another operation reveals or replaces it before this one begins.
+ * value was given, or if another operation reveals or replaces it before the violating one begins.
  */
 export function describeAssumption(
   model: Model,

@@ -62,7 +62,7 @@ export function otherModels(history: readonly HistoryEvent[], inferred: string):
   checkArgument(STRING, inferred, 'inferred', usage);
   const functions = [...new Set(history.map(({ f }) => FUNCTION_ALIASES.get(f) ?? f))];
   return MODELS.filter(({ name, functions: known }) => {
-    // The cas-register model subsumes the register model, and the text model if nothing is appended.
+    // The cas-register model subsumes the register model. It also subsumes the text model if nothing is appended.
     const isCovered = name === 'register' || (name === 'text' && functions.includes('write'));
     return name !== inferred && !isCovered && functions.every((f) => Object.hasOwn(known, f));
   });

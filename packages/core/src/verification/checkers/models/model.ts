@@ -43,7 +43,7 @@ export interface Model<State = unknown> {
   step(state: State, call: Call): State | Impossible;
   /** Returns a `Map` key for the state. Two keys are equal if and only if their states are equal. */
   identity(state: State): unknown;
-  /** Validates the values of a call. Returns the problem as a clause that follows "line 3 ", or null. */
+  /** Validates the values of a call. Returns null, or the problem as a clause to follow a location such as "line 3". */
   complaint(call: Call): string | null;
   /**
    * Optimization hint: returns the topics that a call produces. A topic is any value that links calls which affect each

@@ -26,7 +26,7 @@ export const QUEUE: Model<readonly string[]> = {
   },
   complaint({ f, argument, result }: Call): string | null {
     if (f === 'dequeue') return null;
-    if (argument === undefined || argument === null) return 'enqueues no value: write one that is not null';
+    if (argument === undefined || argument === null) return 'enqueues no value: use a non-null value';
     return validateEcho(f, argument, result);
   },
   // A value stays at the front until it is dequeued. So a successful dequeue can be postponed until it or another

@@ -70,7 +70,7 @@ function writtenValue(call: Call): string {
 
 function complaint({ f, argument, result }: Call): string | null {
   if (f === 'read') return null;
-  if (f === 'write' && argument === undefined) return 'writes no value: write the value';
+  if (f === 'write' && argument === undefined) return 'writes no value: specify the value';
   if (f === 'cas' && !(Array.isArray(argument) && argument.length === 2)) {
     return 'is a cas without its two values: write [old, new]';
   }

@@ -32,7 +32,7 @@ export const SET: Model<State> = {
   },
   complaint({ f, argument, result }: Call): string | null {
     if (f === 'add')
-      return argument === undefined ? 'adds no value: write the value' : validateEcho(f, argument, result);
+      return argument === undefined ? 'adds no value: specify the value' : validateEcho(f, argument, result);
     if (result === undefined || result === null || Array.isArray(result)) return null;
     return 'reads something other than a set: write its elements as a list';
   },

@@ -80,7 +80,7 @@ export class SharedSets {
   }
 
   #nextId(): number {
-    assert(this.#nodeCount < MAX_NODES - 1, 'a search has a bounded number of parts of sets');
+    assert(this.#nodeCount < MAX_NODES - 1, 'a search has a bounded number of set nodes');
     return this.#nodeCount++;
   }
 }

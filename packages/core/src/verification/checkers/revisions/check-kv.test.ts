@@ -6,7 +6,7 @@ import { createPicker, type RandomInt } from '../clients.test-support.ts';
 import { checkKv, formatHistory, type HistoryEvent, type KvAnswered, type KvAsked } from '../index.ts';
 import { KvState, matches } from './kv-state.ts';
 
-/** Polder's own store, adapted to the checker's format, in which `KvAsked` is a request and `KvAnswered` a response. */
+/** Polder's own store, adapted to the checker's request and response format. */
 class Store {
   readonly #machine = new KvStateMachine();
   #sequence = 0;
@@ -15,7 +15,7 @@ class Store {
     const origin = { member: 1, boot: 1, sequence: ++this.#sequence, acknowledgedThrough: 0 };
     const command = encodeKvRequest(toRequest(asked));
     const result = this.#machine.apply({ term: 1, index: this.#machine.appliedIndex() + 1, origin, command });
-    if (result?.type !== 'ok') throw new Error('the store refused');
+    if (result?.type !== 'ok') throw new Error('the store rejected the request');
     return { ...toResponse(result.response as ResponseOp), revision: result.response.header.revision };
   }
 }

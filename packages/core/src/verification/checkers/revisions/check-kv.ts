@@ -24,6 +24,7 @@ export interface KvOptions {
   readonly maxStates?: number;
   /** Minimum number of successful operations for a `valid` result, as in `checkLinearizable`. */
   readonly minimumOk?: number;
+  /** Formats an event's position for error messages, for example as a line number. */
   readonly where?: Where;
 }
 
@@ -48,6 +49,7 @@ export interface KvViolation {
   readonly prefixLength: number;
   /** The last operation of that prefix. */
   readonly operation: Operation;
+  /** A human-readable description of the violation. */
   readonly sentence: string;
 }
 
@@ -63,7 +65,7 @@ const DEFAULT_MAX_STATES = 1_000_000;
 /**
  * Checks whether the history of a store with revisions, such as etcd, is linearizable (see `kv-operation.ts`). It
  * replays the history in the order of the responses' revisions. Each completed write created its revision. A write of
- * unknown outcome may have created one that no other write claims. Every other operation observed the state at its
+ * unknown outcome may have created a revision that no other write claims. Every other operation observed the state at its
  * revision. An operation that began after another one returned must not have an older revision. Throws
  * `MalformedHistory`.
  */
@@ -101,7 +103,8 @@ export function isKvHistory(history: readonly HistoryEvent[]): boolean {
 }
 
 /**
- * Finds the shortest prefix that is not linearizable. No longer prefix is linearizable either, so binary search works.
+ * Finds the shortest prefix that is not linearizable. Every longer prefix is also non-linearizable, so binary search
+ * works.
  */
 function findShortestViolation(
   calls: readonly Call[],

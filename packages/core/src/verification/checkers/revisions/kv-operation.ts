@@ -77,7 +77,10 @@ export interface KvAnswered {
 
 export const KV_FUNCTIONS: readonly string[] = ['put', 'range', 'deleteRange', 'txn'];
 
-/** Validates a request. Returns the problem as a clause that follows "line 3 ", or null. `depth` limits nesting. */
+/**
+ * Validates a request. Returns null, or the problem as a clause to follow a location such as "line 3". `depth` limits
+ * nesting.
+ */
 export function validateRequest(f: string, value: unknown, depth = 0): string | null {
   if (!isRecord(value)) return `is a ${f} without its request: write an object`;
   switch (f) {
@@ -104,7 +107,7 @@ export function validateResponse(f: string, request: unknown, value: unknown): s
 function validateEffect(f: string, request: unknown, value: unknown): string | null {
   if (!isRecord(value) || !isRecord(request)) return `answers a ${f} without an object`;
   if (f === 'deleteRange' && !isRevision(value['deleted']))
-    return 'answers a deleteRange without "deleted": write how many';
+    return 'answers a deleteRange without "deleted": record the number of deleted keys';
   if (f !== 'txn') return null;
   if (typeof value['succeeded'] !== 'boolean') return 'answers a txn without "succeeded": write true or false';
   const branch = getList(request, value['succeeded'] ? 'success' : 'failure');
@@ -157,15 +160,15 @@ function validateTxn(value: Record<string, unknown>, depth: number): string | nu
 }
 
 function validateParts(value: Record<string, unknown>, depth: number): string | null {
-  if (depth > MAX_DEPTH) return `has an answer nested more than ${MAX_DEPTH} deep`;
+  if (depth > MAX_DEPTH) return `has a response nested more than ${MAX_DEPTH} deep`;
   for (const list of ['kvs', 'responses']) {
-    if (value[list] !== undefined && !Array.isArray(value[list])) return `has an answer whose "${list}" is not a list`;
+    if (value[list] !== undefined && !Array.isArray(value[list])) return `has a response whose "${list}" is not a list`;
   }
   for (const kv of getList(value, 'kvs')) {
-    if (!isRecord(kv) || typeof kv['key'] !== 'string') return 'has an answer with a key-value without its key';
+    if (!isRecord(kv) || typeof kv['key'] !== 'string') return 'has a response in which an entry of "kvs" has no key';
   }
   for (const response of getList(value, 'responses')) {
-    if (!isRecord(response)) return 'has an answer with a response that is not an object';
+    if (!isRecord(response)) return 'has a nested response that is not an object';
     const problem = validateParts(response, depth + 1);
     if (problem !== null) return problem;
   }
@@ -178,7 +181,7 @@ function requireString(value: Record<string, unknown>, name: string, f: string):
 
 function checkOptional(value: Record<string, unknown>, name: string, type: string, f: string): string | null {
   if (value[name] === undefined || typeof value[name] === type) return null;
-  return `is a ${f} whose "${name}" is no ${type}`;
+  return `is a ${f} whose "${name}" is not a ${type}`;
 }
 
 function getList(value: Record<string, unknown>, name: string): readonly unknown[] {

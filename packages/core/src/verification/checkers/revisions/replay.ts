@@ -6,13 +6,11 @@ import { KvState, keyMatches, matches } from './kv-state.ts';
 
 export type ReplayResult =
   | { readonly type: 'valid'; readonly states: number }
-  /** `why` completes the sentence "… answered X, but". */
+  /** `reason` completes the sentence "… answered X, but". */
   | { readonly type: 'invalid'; readonly states: number; readonly why: string }
   | { readonly type: 'unknown'; readonly states: number; readonly revision: number };
 
-/**
- * A possible state of the store. `used` lists the writes of unknown outcome that led to it, as sorted request names.
- */
+/** A possible state of the store. `used` lists the writes of unknown outcome that led to it, as sorted request keys. */
 interface CandidateState {
   readonly state: KvState;
   readonly used: readonly string[];
@@ -20,7 +18,7 @@ interface CandidateState {
 
 /**
  * Replays a prefix of a history in revision order. The write that created revision r has the sort key 2r, and a read at
- * revision r has 2r + 1, between that write and the next. A call's `asked` is its request, and `answered` its response.
+ * revision r has 2r + 1, between that write and the next.
  */
 export class Replay {
   /** The calls in order of invocation. */
@@ -194,7 +192,7 @@ export class Replay {
     const [only] = possible;
     const mismatch = possible.length === 1 && only !== undefined ? this.#findMismatch(only.state) : null;
     if (mismatch === null)
-      return `nothing that the store can have held at revision ${revision} gives all answers of that revision`;
+      return `no possible state of the store at revision ${revision} explains all responses at that revision`;
     return `${describeCall(mismatch.call)} at revision ${revision} should have answered ${canonical(mismatch.right)}`;
   }
 }

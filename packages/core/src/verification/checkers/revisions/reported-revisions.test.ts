@@ -54,11 +54,11 @@ test.each([
   [
     'misses a revision',
     [put(2, 'a'), deletion(4, 'a')],
-    'm2 tells a watch of revision 3: nothing; m1 told: b=v3, c=v3',
+    'm2 notifies a watch of revision 3: nothing; m1 reported: b=v3, c=v3',
   ],
-  ['misses a key of a revision', [put(2, 'a'), put(3, 'c')], 'revision 3: c=v3; m1 told: b=v3, c=v3'],
-  ['receives a different value', [put(2, 'a', 'x')], 'revision 2: a=x; m1 told: a=v2'],
-  ['receives a change twice', [put(2, 'a'), put(2, 'a')], 'revision 2: a=v2, a=v2; m1 told: a=v2'],
+  ['misses a key of a revision', [put(2, 'a'), put(3, 'c')], 'revision 3: c=v3; m1 reported: b=v3, c=v3'],
+  ['receives a different value', [put(2, 'a', 'x')], 'revision 2: a=x; m1 reported: a=v2'],
+  ['receives a change twice', [put(2, 'a'), put(2, 'a')], 'revision 2: a=v2, a=v2; m1 reported: a=v2'],
   ['receives changes out of order', [put(3, 'b'), put(3, 'c'), put(2, 'a')], 'of revision 2 after 3'],
 ] as const)('V5: reports a watch that %s', (_, changes, message) => {
   notifyFourRevisions();
@@ -72,8 +72,8 @@ test('V5: reports a watch that receives a change from before its start, or skips
   notify('m1 new', put(8, 'a'), put(9, 'a'));
   notify('m1 new', put(11, 'a'));
   expect(violations).toEqual([
-    'm1 tells a watch of revision 8, although the watch goes on after 8',
-    'm1 tells a watch nothing of revision 10, which must have changed something',
+    'm1 notifies a watch of revision 8, although the watch resumes after 8',
+    'm1 sends a watch no changes for revision 10, which must have changed something',
   ]);
 });
 
@@ -83,10 +83,10 @@ test('V5: accepts the changes of one revision in any order, but not a different 
   notify('m2', put(3, 'c'), put(3, 'b'));
   expect(violations).toEqual([]);
   notify('m2', deletion(4, 'a'), put(5, 'b', 'other'));
-  expect(violations).toEqual(['m2 tells a watch of revision 5: b=other; m1 told: b=v5']);
+  expect(violations).toEqual(['m2 notifies a watch of revision 5: b=other; m1 reported: b=v5']);
 });
 
-test('V5: reports a member that claims compaction of changes that it still has', () => {
+test('V5: reports a member that claims to have compacted changes that it still has', () => {
   notifyFourRevisions();
   checker.add({ type: 'compacted', watch: 'm1', from: 9 });
   expect([violations, checker.next('m1')]).toEqual([[], 9]);
@@ -104,7 +104,7 @@ test('V6: reports a member whose revision goes backwards, but not reordered conc
   watch('m3', null, 4, checker.newest('m3'));
   expect(violations).toEqual([
     'm3 answers a read at revision 3, after it had shown 5',
-    'm3 accepts a watch at revision 4, after it had shown 5, so it will tell old changes as new ones',
+    'm3 accepts a watch at revision 4, after it had shown 5, so it will report old changes as new ones',
   ]);
 });
 
@@ -138,8 +138,8 @@ test('V7: reports a read that contradicts the watches, even if they report its r
   notifyFourRevisions();
   read({ key: 'a', revision: 2 }, 5, []);
   expect(violations).toEqual([
-    'm3 answers that at revision 4 there was b=v5 of revision 5, but watches told of b=v3 of revision 3',
-    'm3 answers that at revision 2 there was nothing, but watches told of a=v2 of revision 2',
+    'm3 answers that at revision 4 there was b=v5 of revision 5, but watches reported b=v3 of revision 3',
+    'm3 answers that at revision 2 there was nothing, but watches reported a=v2 of revision 2',
   ]);
 });
 
@@ -152,6 +152,6 @@ test('the checker resumes from its saved state', () => {
   expect([checker.known, checker.next('m2 new'), checker.newest('m3')]).toEqual([5, 9, 8]);
   notify('m1', put(6, 'a'), put(7, 'a'), put(8, 'd'));
   expect(violations).toEqual([
-    'm3 answers that at revision 8 there was nothing, but watches told of d=v8 of revision 8',
+    'm3 answers that at revision 8 there was nothing, but watches reported d=v8 of revision 8',
   ]);
 });

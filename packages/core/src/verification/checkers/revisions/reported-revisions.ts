@@ -2,11 +2,11 @@
  * Checks the revisions that members report to clients:
  *
  * - a watch receives every change once, in order, and none that is older than the watch;
- * - the revisions of one member never go back, even across a restart, unless the member announces that;
+ * - the revisions of one member never decrease, even across a restart, unless the member announces that it is behind;
  * - all watches and reads agree on the content of a revision.
  *
  * `checkKv` infers the effects of indeterminate writes, so it needs the whole history of all clients. Here the watches
- * reveal them, so a long run can be checked online.
+ * reveal those effects, so a long run can be checked online.
  */
 import { assert } from '../../../base/assert.ts';
 import { PolderError } from '../../../base/error.ts';
@@ -22,7 +22,7 @@ export interface ToldChange {
 }
 
 /**
- * Something that a member reported ("told") to a client, as plain JSON. `atLeast` is the minimum revision that the
+ * Something that a member reported to a client, as plain JSON. `atLeast` is the minimum revision that the
  * response may have: the value of `newest(member)` when the client sent the request. It is captured then because
  * concurrent responses may overtake each other.
  */
@@ -74,12 +74,14 @@ function usageError(usage: string): PolderError {
 
 type ReportedRead = Extract<Told, { type: 'read' }>;
 
-/** The complete state of a `ToldRevisions`, as plain JSON. */
+/** The complete state of a `ToldRevisions` checker, as plain JSON. */
 export interface ToldState {
   readonly revisions: readonly (readonly [revision: number, member: string, changes: readonly ToldChange[]])[];
   readonly watches: readonly (readonly [watch: string, member: string, through: number])[];
   readonly newest: readonly (readonly [member: string, revision: number])[];
+  /** Members that have announced that their reads may be stale. */
   readonly alone: readonly string[];
+  /** Reads at revisions that no watch has reported yet. */
   readonly waiting: readonly ReportedRead[];
 }
 
@@ -175,7 +177,7 @@ export class ToldRevisions {
   #onWatch({ watch, member, atLeast, from, revision }: Extract<Told, { type: 'watch' }>): void {
     // A watch with an explicit start revision is correct even on a lagging member.
     if (revision < atLeast && from === null) {
-      const effect = 'so it will tell old changes as new ones';
+      const effect = 'so it will report old changes as new ones';
       this.#onViolation(
         'Watch',
         `${member} accepts a watch at revision ${revision}, after it had shown ${atLeast}, ${effect}`,
@@ -195,8 +197,8 @@ export class ToldRevisions {
       const { revision } = change;
       if (revision <= previousRevision || revision < last || revision > through) {
         const explanation =
-          revision <= previousRevision ? `, although the watch goes on after ${previousRevision}` : ` after ${last}`;
-        this.#onViolation('Watch', `${member} tells a watch of revision ${revision}${explanation}`);
+          revision <= previousRevision ? `, although the watch resumes after ${previousRevision}` : ` after ${last}`;
+        this.#onViolation('Watch', `${member} notifies a watch of revision ${revision}${explanation}`);
       }
       last = revision;
       const all = changesByRevision[revision - previousRevision - 1];
@@ -218,16 +220,16 @@ export class ToldRevisions {
       // The order of a revision's changes does not matter.
       const [reported, first] = [formatChanges(changes), formatChanges(known.changes)];
       if (reported === first) return;
-      const explanation = `${known.member} told: ${first}`;
-      this.#onViolation('Watch', `${member} tells a watch of revision ${revision}: ${reported}; ${explanation}`);
+      const explanation = `${known.member} reported: ${first}`;
+      this.#onViolation('Watch', `${member} notifies a watch of revision ${revision}: ${reported}; ${explanation}`);
     } else if (changes.length === 0) {
       this.#onViolation(
         'Watch',
-        `${member} tells a watch nothing of revision ${revision}, which must have changed something`,
+        `${member} sends a watch no changes for revision ${revision}, which must have changed something`,
       );
     } else if (changes.length > 1 && new Set(changes.map(({ key }) => key)).size < changes.length) {
       const reported = formatChanges(changes);
-      this.#onViolation('Watch', `${member} tells a watch of a key twice at revision ${revision}: ${reported}`);
+      this.#onViolation('Watch', `${member} notifies a watch of a key twice at revision ${revision}: ${reported}`);
     } else this.#recordRevision(revision, member, changes);
   }
 
@@ -252,7 +254,7 @@ export class ToldRevisions {
 
   #getWatch(watch: string): { readonly member: string; through: number } {
     const open = this.#watches.get(watch);
-    assert(open !== undefined, 'a member accepts a watch before it tells it anything');
+    assert(open !== undefined, 'a member accepts a watch before sending it any notification');
     return open;
   }
 
@@ -290,7 +292,7 @@ export class ToldRevisions {
     if (reported === expected) return;
     this.#onViolation(
       'Serializable read',
-      `${read.member} answers that at revision ${revision} there was ${reported}, but watches told of ${expected}`,
+      `${read.member} answers that at revision ${revision} there was ${reported}, but watches reported ${expected}`,
     );
   }
 

@@ -79,7 +79,7 @@ export function checkSequential(
     }
     case 'invalid': {
       const obstacles = result.stuck.map(({ step, met: value }) => {
-        const obstacle = step.sees === null ? 'may not be overwritten yet' : 'stands there';
+        const obstacle = step.sees === null ? 'may not be overwritten yet' : 'is the current value';
         return `${describeOperation(step.operation)}, where ${formatValue(program.values[value])} ${obstacle}`;
       });
       const placedCount = result.order.length;

@@ -35,7 +35,7 @@ interface Frame {
  * depth first and tries the earliest invocation first, so a nearly linearizable history needs no backtracking. It never
  * visits a state twice. Four reductions speed it up without affecting the result:
  * - A read of the current value is placed immediately, because it changes nothing.
- * - A value is not overwritten while an operation must still see it and nobody is left to write it again.
+ * - A value is not overwritten while an operation must still see it and no remaining operation writes it again.
  * - An optional step is placed only right before an operation that sees its value, because placing it earlier gains nothing.
  * - An optional step that would write the current value is not placed.
  */

@@ -53,7 +53,7 @@ export function checkSessions(operations: readonly VersionedOperation[], options
       if (unversionedOperation === undefined) violations.push(...checkVersions(key, keyOperations, guarantees));
       else
         reasons.push(
-          `${describeOperation(unversionedOperation)} has no version, and others of that key have: tag all or none`,
+          `${describeOperation(unversionedOperation)} has no version, but other operations on that key have one: tag all or none`,
         );
       continue;
     }

@@ -65,7 +65,7 @@ function someOrderHolds(history: readonly RecordedOperation[], guarantees: reado
   });
 }
 
-/** Random inputs for one operation: `f` selects its function, `pick` the value read, and `odd` its outcome. */
+/** Random inputs for one operation: `f` selects its function, `pick` the value read, and `outcomeChoice` its outcome. */
 const steps = fc.record({ process: fc.nat(2), f: fc.nat(7), pick: fc.nat(4), odd: fc.nat(9) });
 
 const valueHistories = fc.array(steps, { minLength: 2, maxLength: 8 }).map((chosen) => {

@@ -28,8 +28,8 @@ interface Session {
   /** The value that the session read last, and the operation that read it. */
   lastRead: { value: number; operation: number } | null;
   /**
-   * The session's writes. `behind` is a junction (a helper node) that comes after all values that the session wrote
-   * earlier.
+   * The session's writes. `earlierWritesJunction` is a junction (a helper node) that comes after all values that the
+   * session wrote earlier.
    */
   readonly writes: { value: number; operation: number; behind: number }[];
   /** A junction that comes after all values that the session read, or -1. */
@@ -192,14 +192,14 @@ export class ValueOrder {
     });
     const broken =
       guarantees.length === 1 ? `${guarantees[0]} is broken` : `${guarantees.join(' and ')} cannot both hold`;
-    const start = guarantees.length === 0 ? 'the swaps contradict each other' : broken;
+    const start = guarantees.length === 0 ? 'the cas operations contradict each other' : broken;
     const sentence = `${start} at ${quoteKey(this.#key)}: ${why.join('; and ')}.`;
     return { guarantees, key: this.#key, pairs, sentence };
   }
 }
 
 function explainPair({ guarantee, first, second }: SessionPair): string {
-  if (first === null) return 'nothing comes before every write';
+  if (first === null) return 'the initial value precedes every write';
   if (guarantee === null) return `${describeOperation(second)} replaced one with the other`;
   return `${describeOperation(first)} came before ${describeOperation(second)} (${guarantee})`;
 }

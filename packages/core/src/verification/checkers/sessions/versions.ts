@@ -42,7 +42,8 @@ export function checkVersions(
 }
 
 /**
- * Returns the version of an operation. A read that found nothing may have none, which counts as older than all others.
+ * Returns the version of an operation. A read of an absent key may lack a version, and then counts as older than every
+ * other operation.
  */
 export function getVersion({ f, value, version }: VersionedOperation): number | null {
   if (version !== undefined) return version;

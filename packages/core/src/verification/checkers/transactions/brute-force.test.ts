@@ -8,8 +8,8 @@ import { checkTransactions } from './index.ts';
 const KEYS = ['x', 'y'];
 
 /**
- * Generates short transactions whose reads mostly show a prefix of one fixed order of the key's appends. `odd`
- * occasionally corrupts a read, and `mixing` holds the random numbers for shuffling.
+ * Generates short transactions whose reads mostly show a prefix of one fixed order of the key's appends. A `corruption`
+ * of 0 or 1 corrupts a read.
  */
 const listHistories = fc
   .record({

@@ -105,7 +105,7 @@ function blindWriteCaveat({ type, transactions, interned }: TransactionHistory):
   const key = [...blindKeys].find((each) => rewrittenKeys.has(each));
   if (key === undefined) return null;
   const problem = `${formatKey(interned, key)} has blind writes, whose order is partly unknown`;
-  return `${problem}, so an anomaly can have gone unnoticed: append to lists, or read each key before writing it`;
+  return `${problem}, so an anomaly may have gone unnoticed: append to lists, or read each key before writing it`;
 }
 
 function whyDuplicateWrite({ transactions, interned }: TransactionHistory): string | null {
@@ -137,7 +137,7 @@ function whyNullWrite({ type, transactions, interned }: TransactionHistory): str
   });
   if (nullWrite === undefined) return null;
   const { transaction, step } = nullWrite;
-  const advice = 'write a value, also to delete';
+  const advice = 'write a non-null value, even for a delete';
   return `${describeTransaction(transaction)} wrote null to ${formatKey(interned, step.key)}, which looks like the initial value: ${advice}`;
 }
 
@@ -150,5 +150,5 @@ function whyUnknown({ transactions }: TransactionHistory, wasCutShort: boolean, 
   const seen = transactions.some(({ steps }) => steps.some(({ type }) => type === 'list' || type === 'read'));
   if (!seen) return 'no transaction that succeeded read anything, so nothing shows what the writes did: add reads';
   if (!wasCutShort) return null;
-  return `cycles were found that the model allows, and no more serious one within ${maxVisits} visits: raise maxVisits`;
+  return `only cycles that the model allows were found within ${maxVisits} visits: raise maxVisits`;
 }

@@ -10,8 +10,8 @@ import type { TransactionHistory } from './parse.ts';
 const { ww, wr, rw } = LABELS;
 
 /**
- * Patterns of cycles, most serious first: the label of the first edge and the labels allowed on the others. A `lesser`
- * pattern is not searched for among transactions that are already part of a more serious cycle.
+ * Patterns of cycles, most serious first: the label of the first edge and the labels allowed on the others. A secondary
+ * pattern is skipped among transactions that are already part of a more serious cycle.
  */
 const SHAPES: readonly (CycleShape & { readonly lesser: boolean })[] = [
   { start: ww, rest: ww, lesser: false },

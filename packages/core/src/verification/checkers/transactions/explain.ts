@@ -22,7 +22,7 @@ export function explainCycle(
   { transactions, interned, type }: TransactionHistory,
   anomaly: Anomaly,
 ): Omit<TransactionViolation, 'anomaly'> {
-  const members = cycle.map(({ from }) => defined(transactions[from], 'a cycle leads through transactions'));
+  const members = cycle.map(({ from }) => defined(transactions[from], 'every node of a cycle is a transaction'));
   const dependencies = cycle.map((edge, index): Dependency => {
     const to = (index + 1) % cycle.length;
     const [before, after] = [members[index], members[to]];
@@ -40,7 +40,7 @@ export function explainCycle(
     return `T${index + 1} is process ${clientOf(operation)}'s ${canonical(operation.value)} (event ${operation.invokedAt})`;
   });
   const meaning = MEANING[anomaly.replace(/-(process|realtime)$/, '') as Anomaly] ?? '';
-  const reasons = dependencies.map(({ from, to, sentence }) => `T${from + 1} comes before T${to + 1}, for ${sentence}`);
+  const reasons = dependencies.map(({ from, to, sentence }) => `T${from + 1} comes before T${to + 1}, because ${sentence}`);
   const sentence = `${anomaly}, ${meaning}. ${reasons.join('. ')}. So each comes before itself. ${legend.join('; ')}.`;
   return { transactions: members.map(({ operation }) => operation), cycle: dependencies, sentence };
 }

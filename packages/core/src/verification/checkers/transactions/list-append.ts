@@ -27,7 +27,7 @@ interface ListKey {
 /**
  * Infers dependencies from lists, which show their own history: a read of [1, 2, 3] proves that 1 was appended before
  * 2, and 2 before 3 (Kingsbury and Alvaro, section 4.2). So the longest read of a key is the order of its versions.
- * Elements that were certainly appended but are not in it come later.
+ * Elements that were certainly appended but are not in that read come later.
  */
 export class ListAnalysis {
   readonly #transactions: readonly Transaction[];
@@ -134,7 +134,7 @@ export class ListAnalysis {
             acyclicAnomaly([transaction], `${readText}, which nobody appended.`),
           );
         } else {
-          const sentence = `${readText}, which ${describeTransaction(writer)} appended, and that one failed.`;
+          const sentence = `${readText}, which ${describeTransaction(writer)} appended, but that writer failed.`;
           this.#findings.add('G1a', () => acyclicAnomaly([writer, transaction], sentence));
         }
       }
@@ -245,7 +245,7 @@ export class ListAnalysis {
       const lost = describeWrite(this.#interned, abortedWriter, failed, 'appended');
       const kept = describeWrite(this.#interned, writer, element, 'appended');
       this.#findings.add('dirty-update', () =>
-        acyclicAnomaly([abortedWriter, writer], `${lost} and failed, yet ${kept} behind it.`),
+        acyclicAnomaly([abortedWriter, writer], `${lost} and failed, yet ${kept} after it.`),
       );
       return;
     }

@@ -78,7 +78,7 @@ export const TIME_ORDER: Readonly<Record<TransactionModel, TimeOrder>> = {
   'strict-serializable': 'realtime',
 };
 
-/** One step of a transaction. Keys and elements are ids in the history's `Interned` table. */
+/** One step of a transaction. Keys and elements are ids in the history's `InternTable`. */
 export type Step =
   | { readonly type: 'append'; readonly key: number; readonly element: number }
   | { readonly type: 'write'; readonly key: number; readonly element: number }
@@ -128,7 +128,7 @@ export interface TransactionVerdict extends ConsistencyVerdict<TransactionViolat
   readonly anomalies: Readonly<Partial<Record<Anomaly, number>>>;
   /** Anomalies that were found but that the model allows. */
   readonly tolerated: readonly TransactionViolation[];
-  /** Set on a `valid` verdict if anomalies can have gone unnoticed, with the reason. */
+  /** Set on a `valid` verdict if anomalies may have gone unnoticed, with the reason. */
   readonly caveat?: string;
   readonly transactions: Readonly<Record<'ok' | 'fail' | 'info', number>>;
 }

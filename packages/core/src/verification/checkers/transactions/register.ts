@@ -18,7 +18,7 @@ interface RegisterKey {
   readonly readers: Map<number, Transaction[]>;
   /**
    * Each transaction's final write to the key, grouped by the version that the transaction had read. Writes without a
-   * preceding read are in `blind`.
+   * preceding read are in `blindWrites`.
    */
   readonly replacements: Map<number, number[]>;
   readonly blind: number[];
@@ -94,7 +94,7 @@ export class RegisterAnalysis {
   #reportFutureRead(transaction: Transaction, key: number, element: number): void {
     this.#findings.add('future-read', () => {
       const readText = describeRead(this.#interned, transaction, key, formatElement(this.#interned, element));
-      return acyclicAnomaly([transaction], `${readText}, before it wrote that itself.`);
+      return acyclicAnomaly([transaction], `${readText}, before it wrote that value itself.`);
     });
   }
 
@@ -108,10 +108,10 @@ export class RegisterAnalysis {
       this.#findings.add('thin-air-read', () => acyclicAnomaly([transaction], `${describe()}, which nobody wrote.`));
     } else if (writer.outcome === 'fail') {
       this.#findings.add('G1a', () =>
-        acyclicAnomaly([writer, transaction], `${describe()}, which ${describeTransaction(writer)} wrote and failed.`),
+        acyclicAnomaly([writer, transaction], `${describe()}, which ${describeTransaction(writer)} wrote before it failed.`),
       );
     } else if (!interned.isFinal[element]) {
-      const sentence = `which ${describeTransaction(writer)} overwrote itself before it was done`;
+      const sentence = `which ${describeTransaction(writer)} wrote and then overwrote before committing`;
       this.#findings.add('G1b', () => acyclicAnomaly([writer, transaction], `${describe()}, ${sentence}.`));
     }
   }
@@ -147,7 +147,7 @@ export class RegisterAnalysis {
       if (writer === null || writer.outcome === 'fail') continue;
       this.#findings.add('dirty-update', () => {
         const abortedWrite = describeWrite(this.#interned, abortedWriter, version);
-        const overwrite = `${describeTransaction(writer)} read that at ${formatKey(this.#interned, key)} and replaced it`;
+        const overwrite = `${describeTransaction(writer)} read that value at ${formatKey(this.#interned, key)} and replaced it`;
         return acyclicAnomaly([abortedWriter, writer], `${abortedWrite} and failed, yet ${overwrite}.`);
       });
     }

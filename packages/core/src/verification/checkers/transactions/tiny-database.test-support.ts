@@ -35,7 +35,7 @@ export interface Run {
   readonly info: number;
 }
 
-/** `pick(bound)` is the only source of randomness. A register is modeled as a list whose last element is its value. */
+/** `randomInt(bound)` is the only source of randomness. A register is modeled as a list whose last element is its value. */
 export function runTinyDatabase(run: Run, randomInt: (bound: number) => number): RecordedOperation[] {
   const history: RecordedOperation[] = [];
   const versions: State[] = [new Map()];

@@ -482,7 +482,7 @@ describe('other anomalies and edge cases', () => {
     expect(verdict.reason).toContain('1 at "x" is written more than once');
   });
 
-  test('a register that was written null and then read as null makes the verdict unknown', () => {
+  test('writing null to a register and then reading null makes the verdict unknown', () => {
     const verdict = checkTransactions(txns([['w', 'x', 1]], [['w', 'x', null]], [['r', 'x', null]]));
     expect(verdict).toMatchObject({ result: 'unknown', anomalies: {} });
     expect(verdict.reason).toContain('wrote null to "x", which looks like the initial value');

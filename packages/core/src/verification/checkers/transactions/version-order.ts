@@ -12,11 +12,11 @@ interface Version {
 }
 
 /**
- * Adds what the order of transactions implies for versions of registers that are written without being read first.
+ * Infers the version order of blind register writes from the order of their transactions.
  *
  * - If one transaction certainly comes before another and both write a key, their versions have the same order, and
  *   each reader of the first version comes before the second transaction. One transaction comes before another if the
- *   latter builds on what it wrote, or if the model requires an order in time.
+ *   latter depends on the former's writes, or if the model requires process or real-time order.
  * - If a version is read after the writer of another version has ended, the other version is the older one.
  */
 export function addVersionOrder(

@@ -22,7 +22,7 @@ export interface Contestant<Types extends ProtocolTypes = ProtocolTypes> {
 }
 
 export interface Theory {
-  /** Number of messages until the write is committed and every member knows that, as a function of the cluster size. */
+  /** Number of messages until the write is committed and every member has learned of the commit, as a function of the cluster size. */
   readonly messages: { readonly formula: string; readonly of: (members: number) => number };
   /** Number of message delays from the request to the response, measured at the member that the client contacts. */
   readonly delays: number;

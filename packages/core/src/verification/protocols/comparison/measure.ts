@@ -135,7 +135,7 @@ function startCluster(contestant: Contestant, members: number, options: ClusterO
 }
 
 function quantile(values: readonly number[], fraction: number): number {
-  assert(values.length > 0, 'a client had an answer');
+  assert(values.length > 0, 'at least one write has completed');
   return sortedQuantile(
     values.toSorted((a, b) => a - b),
     fraction,

@@ -34,6 +34,7 @@ interface ObservedMember {
    * the disk is wiped.
    */
   saidBallot: number;
+  /** The highest index that the member has applied in any incarnation. */
   everApplied: number;
   /** The durably accepted entries, except those that a snapshot covered at the last start. */
   accepted: [index: number, ballot: number][];
@@ -50,6 +51,7 @@ interface Proposal {
 interface ChosenValue {
   readonly ballot: number;
   readonly fingerprint: number;
+  /** Whether the value is a no-op that fills a gap. */
   readonly fills: boolean;
 }
 
@@ -158,7 +160,7 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
     if (String(voters) === String(expected) || configuration.members.length === 0) return;
     this.violated(
       'Membership',
-      `member ${member} holds [${voters}] for the voters at ${commitIndex}, not [${expected}]`,
+      `member ${member} has [${voters}] as the voters at ${commitIndex}, not [${expected}]`,
     );
   }
 
@@ -168,8 +170,8 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
    */
   #onConfiguration({ index, command }: Entry): void {
     const configuration = decodeConfiguration(command);
-    const { ballot } = defined(this.#chosen.get(index), 'what is learned was chosen');
-    const before = defined(this.#configurations.at(-1), 'there always is one');
+    const { ballot } = defined(this.#chosen.get(index), 'a learned entry was chosen');
+    const before = defined(this.#configurations.at(-1), 'the initial configuration exists');
     const voters = getVoters(configuration);
     const { joint } = configuration;
     if (joint ? before.joint : String(voters) !== String(before.voters)) {
@@ -184,7 +186,7 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
   #configurationAt(index: number): ChosenConfiguration {
     return defined(
       this.#configurations.findLast((chosenConfig) => chosenConfig.index < index),
-      'the first members rule from index 1',
+      'the initial configuration applies from index 1',
     );
   }
 
@@ -220,7 +222,7 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
     const fingerprint = hashEntry(entry);
     const chosen = this.#chosen.get(index);
     if (chosen !== undefined && ballot > chosen.ballot && fingerprint !== chosen.fingerprint) {
-      const sentence = `ballot ${ballot} proposes another entry for index ${index} than ballot ${chosen.ballot} chose`;
+      const sentence = `ballot ${ballot} proposes a different entry for index ${index} than ballot ${chosen.ballot} chose`;
       this.violated('One value chosen', sentence, { term: ballot, index });
     }
     if (isConfiguration(entry) && chosen === undefined) this.#undecidedConfigs.add(index);
@@ -246,7 +248,7 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
   #onDurable(member: number, index: number, ballot: number): void {
     const observed = this.#getMember(member);
     observed.accepted.push([index, ballot]);
-    const proposed = defined(this.#proposals.get(index * BALLOT_LIMIT + ballot), 'what is durable was written');
+    const proposed = defined(this.#proposals.get(index * BALLOT_LIMIT + ballot), 'a durable proposal was recorded when it was written');
     proposed.acceptors |= 1 << member;
     this.#checkChosen(index, ballot);
   }
@@ -264,7 +266,7 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
     }
     this.#waiting.delete(key);
     const chosenConfig = this.#configurationAt(index);
-    const { fingerprint, fills, acceptors } = defined(this.#proposals.get(key), 'it was proposed');
+    const { fingerprint, fills, acceptors } = defined(this.#proposals.get(key), 'the proposal has been recorded');
     const accepted = chosenConfig.voters.filter((voter) => (acceptors & (1 << voter)) !== 0);
     if (accepted.length * 2 <= chosenConfig.voters.length || ballot < chosenConfig.ballot) return;
     const chosen = this.#chosen.get(index);
@@ -334,7 +336,7 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
       const index = Math.floor(key / BALLOT_LIMIT);
       const chosen = this.#chosen.get(index);
       if (chosen === undefined || key % BALLOT_LIMIT <= chosen.ballot || fingerprint === chosen.fingerprint) continue;
-      this.violated('One value chosen', `a later ballot proposed another entry for index ${index} than was chosen`, {
+      this.violated('One value chosen', `a later ballot proposed a different entry for index ${index} than was chosen`, {
         index,
       });
     }

@@ -105,7 +105,7 @@ export class ByzantineMember extends Archived {
   }
 
   /**
-   * Backs a member's suspicion of the primary, but tells only that member. Sends it either this member's own
+   * Backs a peer's suspicion of the primary, but tells only that peer, which receives either this member's own
    * suspicion or a forged quorum.
    */
   #supportSuspicion(suspicion: Suspicion): void {

@@ -77,7 +77,7 @@ function runSchedule(seed: number, size: number, rules: Partial<PbftRules> = {})
   cluster.run(120_000 * MS);
   const executedCounts = new Set(correctMembers.map((id) => cluster.status(id).executed));
   const isServed = cluster.answers(CLIENT, 1).get('1') === correctMembers.length && executedCounts.size === 1;
-  return findDisagreement() ?? (isServed ? null : `schedule ${seed}: members do not come to rest`);
+  return findDisagreement() ?? (isServed ? null : `schedule ${seed}: the members do not converge`);
 }
 
 describe('PBFT with colluding Byzantine members that vote for every proposal', () => {

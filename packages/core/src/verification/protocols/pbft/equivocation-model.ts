@@ -105,7 +105,7 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
         name: 'Agreement',
         sentence: (state) => {
           const done = this.#executed(state).map((digest, i) => `member ${CORRECT[i]} executed ${digest ?? 'nothing'}`);
-          return `correct members executed different batches at one number: ${done.join(', ')}`;
+          return `correct members executed different batches at the same sequence number: ${done.join(', ')}`;
         },
         holds: (state) => new Set(this.#executed(state).filter((digest) => digest !== null)).size <= 1,
       },

@@ -69,7 +69,7 @@ export class PbftInvariants extends Archived {
     if (previous !== undefined && previous !== digest)
       this.#reportViolation(
         'Agreement',
-        `member ${member} executes another batch at ${sequence} than a correct member did`,
+        `member ${member} executes a different batch at ${sequence} than a correct member did`,
         {
           members: [member],
           index: sequence,
@@ -111,7 +111,7 @@ export class PbftInvariants extends Archived {
       if (previous !== undefined && previous !== vote.digest)
         this.#reportViolation(
           'One word',
-          `member ${member}, which is correct, signs two things: ${vote.type} in view ${vote.view} at ${vote.sequence}`,
+          `member ${member}, which is correct, signs two different digests: ${vote.type} in view ${vote.view} at ${vote.sequence}`,
         );
     }
   }
@@ -132,7 +132,7 @@ export class PbftInvariants extends Archived {
       this.#incarnationCounts.set(member, currentCounts);
     }
     if (this.isCorrect(member) && highest > Math.max(stable, executed) + this.#window)
-      this.#reportViolation('Window', `member ${member} keeps number ${highest}, where ${stable} is stable`);
+      this.#reportViolation('Window', `member ${member} stores sequence number ${highest}, although only ${stable} is stable`);
   }
 
   onDied(member: number): void {

@@ -50,7 +50,7 @@ function createHosts() {
     },
     keys: (member: number): readonly string[] => {
       const machine = new KvStateMachine();
-      machine.load(new ByteReader(simulation.member(member).stateBytes() ?? expect.fail('it is down')));
+      machine.load(new ByteReader(simulation.member(member).stateBytes() ?? expect.fail('the member is down')));
       const result = machine.query({ type: 'range', key: utf8('\0'), rangeEnd: utf8('\0') });
       if (result.type === 'error' || result.response.type !== 'range') expect.fail('the keys cannot be read');
       return result.response.kvs.map(({ key }) => text(key));

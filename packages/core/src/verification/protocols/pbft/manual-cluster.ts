@@ -140,7 +140,7 @@ export class PbftCluster {
     this.#member(id).alive = false;
   }
 
-  /** Notifies the members in `at` that their connection to `peer` has closed. */
+  /** Notifies `recipients` that their connection to `peer` has closed. */
   close(peer: number, at: readonly number[]): void {
     for (const id of at) this.pbft(id).step(this.nowUs, { type: 'unreachable', peer });
   }

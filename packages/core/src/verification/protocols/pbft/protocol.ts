@@ -85,6 +85,7 @@ export class PbftRun<Types extends ProtocolTypes & { readonly status: PbftStatus
     return this.#parts.create(environment, this.#invariants);
   }
 
+  /** Returns the outcome for a client whose member crashed while the request was pending. */
   lost(request: Uint8Array): Types['outcome'] {
     return this.#parts.lost(request);
   }
@@ -100,7 +101,7 @@ export class PbftRun<Types extends ProtocolTypes & { readonly status: PbftStatus
   /** Returns null if enough correct members run to form a quorum, or else the reason why not. */
   suffices(runningMembers: readonly PbftStatusOfMember[]): string | null {
     const correct = runningMembers.filter((status) => status.correct).length;
-    return correct >= this.#quorum ? null : `only ${correct} correct members run, of ${this.#quorum} that are needed`;
+    return correct >= this.#quorum ? null : `only ${correct} correct members are running, but ${this.#quorum} are needed`;
   }
 
   onCrashed(member: number): void {
@@ -121,7 +122,7 @@ export class PbftRun<Types extends ProtocolTypes & { readonly status: PbftStatus
     const [first, ...others] = correct;
     if (first === undefined) return 'no correct member runs';
     const busyMember = correct.find(({ waiting }) => waiting > 0);
-    if (busyMember !== undefined) return `member ${busyMember.member} knows a request that is not executed`;
+    if (busyMember !== undefined) return `member ${busyMember.member} has a pending request`;
     const state = stateOf(first.member);
     for (const { member, executed } of others) {
       if (executed !== first.executed)

@@ -104,8 +104,8 @@ function allFaults(...extraFaults: readonly FaultSource[]): Swarm {
 }
 
 /**
- * Tells most members that their connection to one peer, usually the primary, has closed. Without `dies`, this is always
- * a false alarm. With `dies`, three times out of four the peer really crashes or the primary is cut off.
+ * Tells most members that their connection to one peer, usually the primary, has closed. Without `mayFail`, this is
+ * always a false alarm. With `mayFail`, three times out of four the peer really crashes or the primary is cut off.
  */
 export function closedConnections({ dies }: { readonly dies: boolean }): FaultSource {
   return source('closed connections', 2, (scene, draw) => {

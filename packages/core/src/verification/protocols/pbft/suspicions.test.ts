@@ -64,7 +64,7 @@ describe('PBFT, a connection to the primary closes', () => {
     expect(getViews(cluster, [2, 3, 4])).toEqual([1, 1, 1]);
   });
 
-  it('no member suspects a primary that it hears from after the hint, even if it pauses later (PB28)', () => {
+  it('a primary that sends a message after the hint is not suspected, even if it pauses later (PB28)', () => {
     const cluster = new PbftCluster(4, { byzantine: [4] });
     cluster.close(1, [2, 3]);
     cluster.run(2 * SHORT_WAIT_US);
@@ -81,7 +81,7 @@ describe('PBFT, a connection to the primary closes', () => {
     expect(receivedSuspicions(cluster)).toEqual([]);
   });
 
-  it('a Byzantine member that closes its own connections and falls silent makes nobody suspect the primary (PB28)', () => {
+  it('the primary is not suspected when a Byzantine backup disconnects and falls silent (PB28)', () => {
     const cluster = new PbftCluster(4, { byzantine: [4] });
     cluster.shouldDrop = (from) => from === 1;
     cluster.close(4, [1, 2, 3]);

@@ -8,6 +8,7 @@ import type { RaftSabotage } from '../raft/protocol.ts';
 /** Options of `pbft`. */
 export interface PbftSimulationOptions {
   readonly timing?: PbftTiming;
+  /** The checkpoint interval, the size of the log window and the size of snapshot chunks. */
   readonly shape?: PbftShape;
   /** Timing for members with the key-value store. Default: short timeouts. */
   readonly storeTiming?: Timing;

@@ -163,7 +163,7 @@ describe('PBFT, view changes (§4.4)', () => {
     expect(cluster.answers(CLIENT, 1)).toEqual(new Map([['1', 3]]));
   });
 
-  it('a member that has left a view sends nothing in it any more, even after a restart (PB14)', () => {
+  it('a member sends no more messages for a view that it has left, even after a restart (PB14)', () => {
     const cluster = new PbftCluster(4, { byzantine: [1] });
     cluster.shouldDrop = (_, __, { type }) => type === 'viewChange';
     cluster.broadcast(cluster.request(CLIENT, 1, 'x', 1));
@@ -180,7 +180,7 @@ describe('PBFT, view changes (§4.4)', () => {
     expect(cluster.byzantineInbox.filter(({ from, message }) => from === 2 && message.type === 'prepare')).toEqual([]);
   });
 
-  it('a new primary sends its new view only once it is durable, so a crash cannot change it (PB3)', () => {
+  it('a new primary persists its new-view message before sending it (PB3)', () => {
     const cluster = new PbftCluster(4);
     cluster.crash(1);
     cluster.shouldHold = (_from, to, { type }) => to === 2 && type === 'viewChange';

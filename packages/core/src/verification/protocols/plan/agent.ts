@@ -25,7 +25,7 @@ export abstract class Agent<Action> implements Actor<Outcome> {
   }
 
   onTimer(token: number): void {
-    const action = defined(this.#scheduled.get(token), 'a timer has what is due');
+    const action = defined(this.#scheduled.get(token), 'every timer has a scheduled action');
     this.#scheduled.delete(token);
     this.onDue(action);
   }
@@ -41,10 +41,10 @@ export abstract class Agent<Action> implements Actor<Outcome> {
 
   /** A `Plan` always runs from start to end, so it needs no checkpoints. */
   save(): void {
-    assert(false, 'a plan is not saved');
+    assert(false, 'a plan cannot be saved');
   }
 
   load(): void {
-    assert(false, 'a plan is not loaded');
+    assert(false, 'a plan cannot be loaded');
   }
 }

@@ -38,7 +38,9 @@ export interface PlannedRequests {
   readonly region: string | null;
   readonly kind: Kind;
   readonly level: Level;
+  /** Number of requests sent. */
   readonly asked: number;
+  /** Number of requests that succeeded. */
   readonly answered: number;
   /** Number of requests that were not answered, by reason. */
   readonly failures: Readonly<Record<string, number>>;

@@ -46,6 +46,7 @@ class PlanRun implements ProtocolRun<PlanTypes> {
     return new PlanProcess(environment, this.#timing);
   }
 
+  /** Returns the outcome for a client whose member crashed while the request was pending. */
   lost(bytes: Uint8Array): RegisterOutcome {
     return lostWith(readRegisterRequest(new ByteReader(bytes)));
   }

@@ -4,6 +4,7 @@ import type { PlanTypes } from './member.ts';
 import { PlanRandom } from './random.ts';
 import { type PlanSpec, placesOf } from './spec.ts';
 
+/** A scheduled fault or repair. `parts` partitions two regions, and `meets` heals that partition. */
 type Action =
   | { readonly type: 'fails'; readonly member: number }
   | { readonly type: 'recovers'; readonly member: number }

@@ -38,14 +38,14 @@ describe('the closed-form probability of reading one of the last k versions', ()
     }
   });
 
-  it('matches the paper: with N = 3, R = W = 1, reads are within 1, 2, 10 versions in 1/3, 5/9, 98.3 %', () => {
+  it('matches the paper for N = 3, R = W = 1: 1/3, 5/9 and 98.3 % for k = 1, 2 and 10', () => {
     const threeReplicas: QuorumSizes = { n: 3, r: 1, w: 1 };
     expect(withinVersions(threeReplicas, 1)).toBeCloseTo(1 / 3, 12);
     expect(withinVersions(threeReplicas, 2)).toBeCloseTo(5 / 9, 12);
     expect(withinVersions(threeReplicas, 10)).toBeCloseTo(0.983, 3);
   });
 
-  it('has a miss probability of zero exactly if R + W > N', () => {
+  it('has a miss probability of zero if and only if R + W > N', () => {
     fc.assert(
       fc.property(sizes, (quorumSizes) => {
         expect(missProbability(quorumSizes) === 0).toBe(quorumSizes.r + quorumSizes.w > quorumSizes.n);

@@ -29,7 +29,7 @@ export function missProbability({ n, r, w }: QuorumSizes): number {
 
 /** Returns the probability that a read returns one of the last `k` versions (k-staleness, equation 2). */
 export function withinVersions(sizes: QuorumSizes, k: number): number {
-  assert(k >= 1 && Number.isSafeInteger(k), 'a read is within one version or more');
+  assert(k >= 1 && Number.isSafeInteger(k), 'k is a positive integer');
   let missesAll = 1;
   for (let i = 0; i < k; i++) missesAll *= missProbability(sizes);
   return 1 - missesAll;
@@ -69,7 +69,7 @@ export class WarsTrials {
 
   constructor({ replicas, trials, seed }: WarsOptions) {
     assert(replicas.length >= 1 && replicas.length <= 31, 'there are from 1 to 31 replicas');
-    assert(trials >= 1, 'there is a trial');
+    assert(trials >= 1, 'there is at least one trial');
     const n = replicas.length;
     const arrays = (count: number): Uint32Array[] => Array.from({ length: count }, () => new Uint32Array(trials));
     const [writesUs, readsUs, visibleUs] = [arrays(n), arrays(n), arrays(n * n)];
@@ -82,8 +82,8 @@ export class WarsTrials {
       let minLateUs = Number.POSITIVE_INFINITY;
       for (const [r, { answeredUs, lateUs }] of answers.entries()) {
         setSample(readsUs, r, trial, answeredUs);
-        setSample(writesUs, r, trial, defined(acknowledgedUs[r], 'as many acknowledgements as answers'));
-        // The first r answers contain the write if at least one of these replicas received the write before the read.
+        setSample(writesUs, r, trial, defined(acknowledgedUs[r], 'there are as many acknowledgements as responses'));
+        // The first r responses contain the write if at least one of these replicas received the write before the read.
         minLateUs = Math.min(minLateUs, lateUs);
         for (const [w, us] of acknowledgedUs.entries()) {
           setSample(visibleUs, r * n + w, trial, Math.max(0, minLateUs - us));

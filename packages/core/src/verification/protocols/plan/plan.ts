@@ -48,7 +48,7 @@ export class Plan {
     const latency: Latency = { type: 'links', placeOf: placesOf(spec), between: spec.between };
     checkLatency(latency);
     checkLatency(spec.client);
-    assert(spec.requests >= 1 && spec.requestsPerSecond > 0, 'somebody asks');
+    assert(spec.requests >= 1 && spec.requestsPerSecond > 0, 'a plan has at least one request and a positive request rate');
     this.#spec = spec;
     this.#simulation = new Simulation<PlanTypes>({
       protocol: plannedRegisters(members, spec.timing),
@@ -99,7 +99,7 @@ export class Plan {
 
   #start(): void {
     const ready = (): boolean => this.#simulation.status().every((status) => status?.ready === true);
-    assert(this.#simulation.runUntil(ready, START_LIMIT_US), 'members that all run come to know each other');
+    assert(this.#simulation.runUntil(ready, START_LIMIT_US), 'all members become ready when there are no faults');
     this.#startedUs = this.#simulation.nowUs;
     const { lossPerMillion, stallPerMillion, stallUs } = this.#spec.faults;
     this.#simulation.setWeather({

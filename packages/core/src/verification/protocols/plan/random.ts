@@ -41,7 +41,7 @@ export class WeightedChoice {
   constructor(weights: readonly number[]) {
     let sum = 0;
     for (const weight of weights) this.#cumulativeWeights.push((sum += weight));
-    assert(sum > 0, 'there is something to choose from');
+    assert(sum > 0, 'the total weight is positive');
   }
 
   draw(random: PlanRandom): number {

@@ -26,7 +26,7 @@ interface Operation {
   readonly level: Level;
   readonly key: string;
   readonly startedUs: number;
-  /** Members in the order in which the client tries them, nearest first. `tries` is the index of the current one. */
+  /** Members in the order in which the client tries them, nearest first. `attempt` is the index of the current one. */
   readonly order: readonly number[];
   tries: number;
 }
@@ -42,10 +42,7 @@ const EMPTY = new Uint8Array(0);
 const MEDIAN = 0x80000000;
 const VALUE = utf8('planned');
 
-/**
- * One random stream per purpose, so that an extra random value for one purpose does not change the others. `ways` is
- * for network latencies.
- */
+/** One random stream per purpose, so that an extra random value for one purpose does not change the others. */
 const STREAMS = { arrivals: 1, choices: 2, ways: 3 } as const;
 
 export class Traffic extends Agent<Action> {
@@ -136,7 +133,7 @@ export class Traffic extends Agent<Action> {
     const choices = this.#choices;
     const sessions = defined(this.#sessions[home], 'a region has sessions');
     const sessionIndex = choices.below(sessions.length);
-    const session = defined(sessions[sessionIndex], 'a session has a number');
+    const session = defined(sessions[sessionIndex], 'the session index is in range');
     const roams = regions.length > 1 && choices.isTrueWithProbability(roamingPerMillion);
     const region = roams ? (home + 1 + choices.below(regions.length - 1)) % regions.length : home;
     const kind = choices.isTrueWithProbability(readsPerMillion) ? 'read' : 'write';
@@ -184,7 +181,6 @@ export class Traffic extends Agent<Action> {
     if (outcome.type === 'written') this.#acknowledged.add(key, outcome.tag, nowUs);
     else {
       assert(outcome.type === 'read', 'a plan reads and writes single keys');
-      // How many acknowledged writes this read missed.
       const behind = Math.min(this.#acknowledged.countNewerThan(key, outcome.tag, startedUs), BEHIND_MAX);
       cell.behind[behind] = (cell.behind[behind] ?? 0) + 1;
     }
@@ -203,11 +199,11 @@ export class Traffic extends Agent<Action> {
   }
 
   #currentMember({ order, tries }: Operation): number {
-    return defined(order[tries], 'somebody is asked');
+    return defined(order[tries], 'the attempt has a target member');
   }
 
   #getRegion(member: number): number {
-    return defined(this.#memberRegions[member - 1], 'every member has a place');
+    return defined(this.#memberRegions[member - 1], 'every member has a region');
   }
 
   #drawLatencyUs(region: number, member: number): number {
@@ -237,7 +233,7 @@ export class Traffic extends Agent<Action> {
 
   /** Returns the members in the order in which a client tries them. Sessions are spread over their region's members. */
   #orderFor(region: number, session: number): number[] {
-    const { own, others } = defined(this.#membersByDistance[region], 'a region has members that are near');
+    const { own, others } = defined(this.#membersByDistance[region], 'every region has a member list sorted by distance');
     const start = own.length === 0 ? 0 : session % own.length;
     return [...own.slice(start), ...own.slice(0, start), ...others];
   }

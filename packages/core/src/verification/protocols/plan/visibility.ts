@@ -41,17 +41,16 @@ interface LevelPair {
   readonly written: Level;
   readonly read: Level;
   begun: number;
-  /**
-   * Number of probing reads (`asked`) and of those that saw the write (`seen`), indexed by writer region, reader region
-   * and delay.
-   */
+  /** Number of probing reads, and how many of them saw the write, indexed by writer region, reader region and delay. */
   readonly asked: Uint32Array;
   readonly seen: Uint32Array;
 }
 
 /** How soon reads of one level see writes of one level. */
 export interface PlannedVisibility {
+  /** The consistency level of the writes. */
   readonly written: Level;
+  /** The consistency level of the reads. */
   readonly read: Level;
   /** Name of the region, or null for all regions. */
   readonly writer: string | null;
@@ -106,10 +105,10 @@ export class Visibility extends Agent<Probe> {
     const reader = this.#readerRegionChoice.draw(this.#random);
     const aliveMembers = (this.#membersByRegion[reader] ?? []).filter((id) => this.simulation.member(id).alive);
     if (aliveMembers.length === 0) return;
-    const member = defined(aliveMembers[this.#random.below(aliveMembers.length)], 'one of those that are up');
+    const member = defined(aliveMembers[this.#random.below(aliveMembers.length)], 'a running member is chosen');
     pair.begun++;
     const landmarks = pair.read === 'strong' ? LANDMARKS_US.length : 1;
-    const atUs = defined(LANDMARKS_US[this.#random.below(landmarks)], 'a landmark is drawn');
+    const atUs = defined(LANDMARKS_US[this.#random.below(landmarks)], 'the delay index is in range');
     const step = PROBED_US.indexOf(atUs);
     this.after(atUs, { key, tag, member, pair, writer, reader, step });
   }

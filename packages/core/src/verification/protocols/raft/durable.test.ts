@@ -70,7 +70,7 @@ describe('members with a durable store', () => {
     expect(readValue(cluster)).toBe('49');
   });
 
-  it('a member detects a transaction that the disk wrote over the previous one (R29)', () => {
+  it('a member detects a misdirected write that overwrote the previous transaction (R29)', () => {
     const cluster = new SimulatedCluster({ seed: 1, members: 3, ...DURABLE, mayStop: true });
     expect(write(cluster, 'first')).toBe(true);
     const victim = cluster.ids.find((id) => id !== cluster.leader()) as number;

@@ -34,7 +34,7 @@ export interface RaftSystemOptions {
  * Returns Raft as a system to explore.
  *
  * All timers are always due: election timeouts, heartbeats and quorum checks come at any moment and in any order. So
- * no member rejects a vote because it heard from its leader recently (D §4.2.3); that rule concerns progress only. All
+ * no member rejects a vote because it heard from its leader recently (dissertation §4.2.3); that rule concerns progress only. All
  * directories are registered from the start, so the network does not carry registrations. It does not carry forwarded
  * proposals either, because clients propose to leaders.
  */

@@ -202,7 +202,7 @@ export class Invariants extends StoreInvariants<RaftMessage> {
     if (isValid) return;
     this.violated(
       'Membership',
-      `member ${member} holds [${voters}] for the voters at ${commitIndex}, which was never a configuration`,
+      `member ${member} has [${voters}] as the voters at ${commitIndex}, which was never a configuration`,
     );
   }
 
@@ -262,7 +262,7 @@ export class Invariants extends StoreInvariants<RaftMessage> {
       for (let i = base; i < commitIndex && i - base < terms.length; i++) {
         const applied = this.applied[i];
         if (applied !== undefined && applied.term !== terms[i - base]) {
-          this.violated('Log Matching', `member ${member} holds another committed entry at ${i + 1} than was applied`);
+          this.violated('Log Matching', `member ${member} holds a different committed entry at ${i + 1} than was applied`);
         }
       }
     }
@@ -289,7 +289,7 @@ export class Invariants extends StoreInvariants<RaftMessage> {
       this.violated('Memory', `member ${member} acted in term ${term}, and starts again in term ${recovered.term}`);
     }
     if (recovered.term === term && votedFor !== 0 && recovered.votedFor !== votedFor) {
-      const sentence = `member ${member} voted for ${votedFor} in term ${term}, and has forgotten it when it starts again`;
+      const sentence = `member ${member} voted for ${votedFor} in term ${term}, but lost that vote in a restart`;
       this.violated('Memory', sentence);
     }
     if (recovered.term === acknowledgedTerm && lastIndex < acknowledgedIndex) {
@@ -385,7 +385,7 @@ export class Invariants extends StoreInvariants<RaftMessage> {
     if (earlier === undefined) {
       this.#written.set(key, { previousTerm, fingerprint });
     } else if (earlier.fingerprint !== fingerprint || earlier.previousTerm !== previousTerm) {
-      this.violated('Log Matching', `member ${member} wrote another entry at index ${index} of term ${term}`);
+      this.violated('Log Matching', `member ${member} wrote a conflicting entry at index ${index} of term ${term}`);
     }
   }
 

@@ -191,7 +191,7 @@ describe.each(STORAGES)('a member with its state %s', (_, durable) => {
     const cluster = createLaggingCluster({ seed: 2, durable }, 100);
     cluster.restart(3);
     write(cluster, 100, 160);
-    expectEqualStates(cluster, 'all are there');
+    expectEqualStates(cluster, 'after member 3 has rejoined');
     for (const id of cluster.ids) cluster.crash(id);
     for (const id of cluster.ids) cluster.restart(id);
     write(cluster, 160, 161);

@@ -25,7 +25,7 @@ function replaceDirectory(cluster: SimulatedCluster, member: number): void {
 
 describe('a member whose directory was wiped', () => {
   it.each([3, 5])(
-    'stops with DirectoryReplaced and never votes, while the rest of %i members continue (R26)',
+    'stops with DirectoryReplaced and never votes, while the others continue (%i members) (R26)',
     (members) => {
       const cluster = new SimulatedCluster({ seed: 11, members, mayStop: true });
       cluster.run(1_000_000);

@@ -45,7 +45,7 @@ function checkSteps(steps: readonly Step[], check: Check = honestAnswers(new Map
 
 const WRITE = { f: 'write', asked: 'eventual', level: 'eventual', v: 1 } as const;
 
-describe('the honestAnswers check', () => {
+describe('the validResponses check', () => {
   it('accepts responses that have an acceptable level and return written values', () => {
     const reads = [
       { f: 'read', asked: 'weak', level: 'weak', v: 1 },
@@ -57,9 +57,9 @@ describe('the honestAnswers check', () => {
 
   it('rejects a response with a lower level than the client accepts', () => {
     expect(checkSteps([{ ...WRITE, asked: 'strong' }])).toContain(
-      'served at eventual, where its client accepts strong',
+      'served at eventual, but its client requires strong',
     );
-    expect(checkSteps([{ ...WRITE, asked: 'strong', degradeTo: 'causal' }])).toContain('accepts causal');
+    expect(checkSteps([{ ...WRITE, asked: 'strong', degradeTo: 'causal' }])).toContain('requires causal');
   });
 
   it.each([

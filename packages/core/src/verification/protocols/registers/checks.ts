@@ -156,7 +156,7 @@ export function keepsInitialData(initial: InitialValues): Check {
       ({ operation: { f, key, outcome }, v }) => f === 'read' && outcome === 'ok' && isPermanent(key) && v === null,
     );
     if (missed === undefined) return VALID;
-    return invalid(`a ${missed.level} read found nothing at ${missed.operation.key}, which the store began with`);
+    return invalid(`a ${missed.level} read found nothing at ${missed.operation.key}, which has an initial value`);
   });
 }
 
@@ -176,7 +176,7 @@ export function honestAnswers(initial: InitialValues = new Map()): Check {
       if (level === null) continue;
       const minLevel = asked.degradeTo ?? asked.level;
       if (LEVELS.indexOf(level) < LEVELS.indexOf(minLevel)) {
-        return invalid(`a ${f} of ${key} was served at ${level}, where its client accepts ${minLevel}`);
+        return invalid(`a ${f} of ${key} was served at ${level}, but its client requires ${minLevel}`);
       }
       const isWritten = v === null || (writeStarts.get(keyValueId(key, v)) ?? Number.POSITIVE_INFINITY) < completedAt;
       if (!isWritten)

@@ -45,8 +45,8 @@ describe('the registers under random faults', () => {
 });
 
 /**
- * Checks that the runs exercised the protocol, because a run in which nothing happened proves nothing (rule D5 in
- * zoo/README.md). `unseen` lists the coverage goals that no run reached.
+ * Checks that the runs exercised the protocol and reached every coverage goal, because a run in which nothing happened
+ * proves nothing (rule D5 in zoo/README.md).
  */
 function expectExercised(report: CampaignReport): void {
   expect(report.undecided).toBe(0);

@@ -149,11 +149,11 @@ export class RegistersInvariants extends Archived {
     const reportForgotten = (what: string) =>
       this.#violated('Memory', `member ${member} starts again, and has forgotten ${what}`);
     if (!dominatesOrEquals(after.vector, beforeCrash.vector))
-      reportForgotten(`that it had seen ${beforeCrash.vector}: it says ${after.vector}`);
+      reportForgotten(`that it had seen ${beforeCrash.vector}: it now reports ${after.vector}`);
     if (beforeCrash.joined && !after.joined) reportForgotten('that it takes part in majorities');
     for (const [key, tag] of beforeCrash.tags) {
       if (compareTags(laterTag(after.tags.get(key) ?? null, after.collectedThrough), tag) < 0)
-        reportForgotten(`what it had of ${key}`);
+        reportForgotten(`its version of ${key}`);
     }
   }
 
@@ -172,7 +172,7 @@ export class RegistersInvariants extends Archived {
       for (const { member, tagOf } of members) {
         if (compareTags(tagOf(key), tag) >= 0) continue;
         const who = holder === null ? 'a majority' : `member ${holder}`;
-        this.#violated('Acknowledged', `a write of ${key} that ${who} acknowledged is not at member ${member}`);
+        this.#violated('Acknowledged', `a write of ${key} that ${who} acknowledged is missing at member ${member}`);
       }
     }
   }
@@ -271,7 +271,7 @@ export class SiblingInvariants extends Archived {
         if (replaced.some((each) => currentSiblings.has(each))) {
           this.#violated(
             'Siblings',
-            `a value of ${key} that was replaced at member ${holder} stands at ${member} again`,
+            `a value of ${key} that was replaced at member ${holder} appears at member ${member} again`,
           );
         }
       }

@@ -196,8 +196,8 @@ export class RegistersCluster {
   }
 
   /**
-   * Writes to a key that keeps siblings (concurrent values). `more.context` identifies the values that the client has
-   * seen.
+   * Writes to a key that keeps siblings (concurrent values). `overrides.context` identifies the values that the client
+   * has seen.
    */
   writeSibling(id: number, key: string, value: string | null, more: Partial<SiblingWriteRequest> = {}): number {
     const bytes = value === null ? null : utf8(value);
@@ -209,7 +209,7 @@ export class RegistersCluster {
   siblings(id: number, key: string, level: 'eventual' | 'causal' = 'eventual'): SiblingsRead {
     const request = { type: 'readSiblings', key, level, degradeTo: null, timeoutUs: 300 * MS, token: null } as const;
     const outcome = this.answers.get(this.ask(id, request));
-    if (outcome?.type !== 'siblings') throw new Error(`siblings are not answered: ${JSON.stringify(outcome)}`);
+    if (outcome?.type !== 'siblings') throw new Error(`the read of siblings failed: ${JSON.stringify(outcome)}`);
     return { values: outcome.siblings.map(({ value }) => text(value)), context: outcome.context };
   }
 

@@ -26,6 +26,7 @@ import {
 interface PendingRequest {
   readonly id: number;
   readonly request: RegisterRequest;
+  /** Whether to retry a write once, with the same tag, if its outcome is unknown. */
   readonly repeats: boolean;
 }
 

@@ -119,28 +119,30 @@ class RegistersRun implements ProtocolRun<RegistersTypes> {
     return { ...this.#invariants.counts(), moves: this.#agreedMembers.latest.epoch };
   }
 
+  /** Returns null if a majority of the voters is running, or else the reason why not. */
   suffices(running: readonly RegistersMemberStatus[]): string | null {
     const { voters } = this.#agreedMembers.latest;
     const votes = running.filter(({ member }) => voters.includes(member)).length;
     return votes * 2 > voters.length ? null : `only ${votes} of ${voters.length} voters run`;
   }
 
+  /** Returns null if all members are idle and have converged, or else the reason why not. */
   settled(processes: readonly RegistersMemberStatus[], stateOf: (id: number) => Uint8Array | null): string | null {
     const { epoch, members } = this.#agreedMembers.latest;
     const running = processes.filter(({ member }) => members.includes(member));
     // `underway` counts the requests in flight.
     for (const { member, membership, joined, bound, hintBacklog, underway } of running) {
-      if (membership.epoch !== epoch) return `member ${member} does not know the newest members yet`;
+      if (membership.epoch !== epoch) return `member ${member} does not know the latest membership yet`;
       if (!joined || !bound) return `member ${member} does not take part in majorities yet`;
-      if (underway > 0) return `member ${member} still serves a request`;
+      if (underway > 0) return `member ${member} is still serving a request`;
       // Hints (writes kept for hinted handoff) cannot be delivered to a member that is down, so they may remain.
       if (hintBacklog > 0 && running.length === members.length) return `member ${member} still has hints`;
     }
     const [first, ...others] = running;
-    if (first === undefined) return 'nobody runs';
+    if (first === undefined) return 'no member is running';
     for (const other of others) {
       if (first.vector.compare(other.vector) !== 'equal')
-        return `members ${first.member} and ${other.member} have not seen the same`;
+        return `members ${first.member} and ${other.member} have not seen the same writes`;
       if (!areEqual(stateOf(first.member), stateOf(other.member)))
         return `members ${first.member} and ${other.member} differ`;
     }
@@ -163,7 +165,7 @@ class RegistersRun implements ProtocolRun<RegistersTypes> {
   }
 
   stateOf(process: Process<RegistersMemberStatus>): Uint8Array | null {
-    assert(process instanceof RegistersProcess, 'a process of this run');
+    assert(process instanceof RegistersProcess, 'the process belongs to this run');
     return process.host.digest();
   }
 

@@ -79,7 +79,6 @@ export function generalRegisters(
       .afterwards(disk.truncated())
       // All replicas quiesce and converge.
       .eventually('all members come to rest and are equal', { withinUs: seconds(10) })
-      // `honestAnswers` checks that responses have a level that the client accepts, and that reads return written values.
       .check(strongLinearizable(INITIAL), causalSessions(INITIAL), keepsInitialData(INITIAL), honestAnswers(INITIAL))
   );
 }

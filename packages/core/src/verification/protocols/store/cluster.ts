@@ -92,7 +92,7 @@ export class StoreCluster<Message> extends Simulation<StoreTypes> {
   }
 
   /**
-   * Returns the running leader with the highest term, or 0. That leader may be partitioned away. If that matters, use
+   * Returns the running leader with the highest term, or 0. That leader may be partitioned away. To rule that out, use
    * `runUntil` to wait until the others agree.
    */
   leader(): number {

@@ -121,7 +121,7 @@ export class FileStorage extends Archived implements Storage {
       if (this.#removalQueue.advance()) this.#removeStaleFiles();
       return true;
     }
-    assert(this.#mainQueue.owns(token), 'a completion is of something that was begun');
+    assert(this.#mainQueue.owns(token), 'every completion belongs to a submitted operation');
     if (result.type === 'error') {
       this.#mainQueue.stop();
       this.#mainQueue.advance();
@@ -141,15 +141,15 @@ export class FileStorage extends Archived implements Storage {
     const task = this.#task;
     switch (task) {
       case 'list':
-        assert(result.type === 'names', 'a list gives names');
+        assert(result.type === 'names', 'a list operation returns names');
         return this.#onListed(result.names);
       case 'size':
-        assert(result.type === 'size', 'a size gives a size');
+        assert(result.type === 'size', 'a size operation returns a size');
         return this.#begin('read', this.#token, this.#name, [
           { type: 'read', file: this.#name, offset: 0, length: result.sizeBytes },
         ]);
       case 'read':
-        assert(result.type === 'bytes', 'a read gives bytes');
+        assert(result.type === 'bytes', 'a read operation returns bytes');
         return this.#onRead(result.bytes);
       case 'commit': {
         const opened = this.#openFile(this.#name);

@@ -153,7 +153,7 @@ export class Hosts {
     return this.status(member).configuration.members.length === 0;
   }
 
-  /** Adds a waiting member as a voter to the cluster of another member. */
+  /** Adds a waiting member as a voter to the cluster that `existingMember` belongs to. */
   add(cluster: number, member: number): void {
     for (let i = 0; i < 20 && !this.simulation.voters(member).includes(member); i++) {
       const change =

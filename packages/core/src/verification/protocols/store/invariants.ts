@@ -16,6 +16,7 @@ export abstract class StoreInvariants<Message> extends Archived implements Obser
   protected leaders = new Map<number, number>();
   /** The entries that were applied, from index 1. */
   protected applied: { readonly term: number; readonly fingerprint: number }[] = [];
+  /** Number of snapshots installed. */
   protected installed = 0;
   /** The newest committed configuration, or null if there is none yet. */
   protected newest: Configuration | null = null;
@@ -143,7 +144,7 @@ export abstract class StoreInvariants<Message> extends Archived implements Obser
       this.applied.push({ term, fingerprint });
       this.watches.onApplied(entry);
     } else if (earlierEntry.fingerprint !== fingerprint) {
-      const terms = `of term ${term}, where another was applied, of term ${earlierEntry.term}`;
+      const terms = `of term ${term}, but the entry applied there earlier has term ${earlierEntry.term}`;
       this.violated('State Machine Safety', `member ${member} applied at index ${index} an entry ${terms}`);
     }
   }

@@ -62,7 +62,7 @@ describe.each(PROTOCOLS)('a $name cluster with membership changes', ({ Cluster, 
     return cluster;
   }
 
-  it('is unavailable after growing from one member to two and losing its leader, until that member returns (R15)', () => {
+  it('is unavailable while its leader is down, after growing from one member to two (R15)', () => {
     const cluster = startCluster(1, 2);
     addVoter(cluster, 2);
     cluster.crash(1);

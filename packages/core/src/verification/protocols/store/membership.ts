@@ -101,7 +101,7 @@ function parseChange(change: string, { directoryOf }: Spares): MembershipChange 
     case 'remove':
       return { type: verb, id };
     default:
-      throw new AssertionError(`a change of membership is one of add, promote, demote, remove: not "${change}"`);
+      throw new AssertionError(`a membership change must be add, promote, demote or remove, but got "${change}"`);
   }
 }
 

@@ -191,6 +191,7 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
     return error instanceof PolderError && error.code === 'Removed' && this.invariants.isRemoved(member);
   }
 
+  /** Returns null if a majority of every voter set is running, or else the reason why not. */
   suffices(running: readonly StoreStatus[]): string | null {
     const ids = new Set(running.map(({ member }) => member));
     for (const set of votingSets(this.#configuration)) {
@@ -210,6 +211,7 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
     return !this.invariants.onlyVoters.has(member) && members.length === nextMember - 1;
   }
 
+  /** Returns null if all members are idle and have converged, or else the reason why not. */
   settled(running: readonly StoreStatus[], stateOf: (id: number) => Uint8Array | null): string | null {
     const { invariants, promises } = this;
     const last = invariants.appliedIndex;
@@ -225,13 +227,13 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
     }
     // Clients have stopped renewing their leases, so wait until all have expired.
     if (promises.liveCount > 0) return `${promises.liveCount} leases have not run out`;
-    const first = defined(members[0], 'some member runs').member;
+    const first = defined(members[0], 'at least one member is running').member;
     const hostOf = (member: number): number => this.#identities.findHost(member) || member;
     const states = members.map(({ member }) => stateOf(hostOf(member)));
     if (states.includes(null)) return `member ${members[states.indexOf(null)]?.member} has a damaged store`;
     for (const [i, { member }] of members.entries()) {
       if (areEqual(states[0] ?? null, states[i] ?? null)) continue;
-      this.#violated('Convergence', `members ${first} and ${member} applied the same, yet their states differ`);
+      this.#violated('Convergence', `members ${first} and ${member} applied the same entries, yet their states differ`);
     }
     for (const { member } of members) invariants.watches.onSettled(member);
     if (invariants.acknowledgedIndex > invariants.appliedIndex) {
@@ -250,7 +252,7 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
   }
 
   stateOf(process: Process<StoreStatus>): Uint8Array | null {
-    assert(process instanceof StoreProcess || process instanceof ReplacingProcess, 'a process of this run');
+    assert(process instanceof StoreProcess || process instanceof ReplacingProcess, 'the process belongs to this run');
     try {
       return process.stateBytes();
     } catch (error) {

@@ -190,9 +190,9 @@ export class ReplacingProcess implements Process<StoreStatus> {
       cluster,
       isFounding,
     });
-    if (verdict === 'superseded') stop(new PolderError('DirectoryReplaced', `member ${notice.member} has its place`));
+    if (verdict === 'superseded') stop(new PolderError('DirectoryReplaced', `member ${notice.member} has replaced this member`));
     if (verdict !== 'admitted') return;
     this.#identities.onAdmitted(host, notice.member);
-    stop(new PolderError('Admitted', `it is now member ${notice.member}`));
+    stop(new PolderError('Admitted', `this host is now member ${notice.member}`));
   }
 }

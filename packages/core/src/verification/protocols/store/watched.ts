@@ -125,7 +125,7 @@ export class WatchHistory extends Archived {
     if (nonexistent !== undefined)
       this.#violated(
         'Watch',
-        `member ${member} tells a watch of revision ${nonexistent.revision}, which does not exist`,
+        `member ${member} notifies a watch of revision ${nonexistent.revision}, which does not exist`,
       );
     // Not counted for `new` watches, which start at different moments after a run is saved and loaded.
     if (watch !== getNames(member).new) this.#events += changes.length;

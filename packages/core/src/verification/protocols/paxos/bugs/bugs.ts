@@ -1,7 +1,7 @@
 /**
  * Injected bugs in Multi-Paxos. Most violate one of the rules M1 to M9 in zoo/README.md. In each entry, `breaks`
- * describes the bug and `change` injects it. `needs` explains why the general campaign is unlikely to find it, and
- * names a schedule or campaign that does.
+ * describes the bug and `change` injects it. `needs` explains why the default scenario is unlikely to find the bug, and
+ * names a schedule or scenario that does.
  */
 import { PAXOS_RULES, type PaxosMessage } from '../../../../consensus/paxos/index.ts';
 import { noSabotage } from '../../store/sabotage.ts';
@@ -39,7 +39,7 @@ export const PAXOS_BUGS = defineBugs<Partial<PaxosSabotage>, PaxosSabotage, Stor
     'm1-promise-omits-the-chosen': {
       breaks: 'a promise reports only entries that are not known to be chosen',
       source: `${MADE_SIMPLE}, §2.2, phase 1 (b)`,
-      // `tells` decides whether a promise reports the entry at this index.
+      // This rule decides whether a promise reports the entry at this index.
       change: { rules: { tells: (index, commitIndex) => index > commitIndex } },
     },
     'm1-promise-omits-the-compacted': {
@@ -75,7 +75,7 @@ export const PAXOS_BUGS = defineBugs<Partial<PaxosSabotage>, PaxosSabotage, Stor
       breaks: 'a new leader proposes the value reported last, not that of the highest ballot',
       source: `${MADE_SIMPLE}, §2.2, P2c`,
       change: {
-        // `binds` decides whether a reported proposal supersedes the one reported before.
+        // This rule decides whether a reported proposal supersedes the one reported before.
         rules: { binds: () => true },
       },
       needs: {
@@ -94,7 +94,7 @@ export const PAXOS_BUGS = defineBugs<Partial<PaxosSabotage>, PaxosSabotage, Stor
       change: {
         directory: () => 1,
       },
-      needs: { why: 'the disk that is lost must be one that a choice depended on', schedule: wipedAcceptor },
+      needs: { why: 'the lost disk must belong to the quorum that chose a value', schedule: wipedAcceptor },
     },
     'm7-duel': {
       breaks: 'a pre-empted candidate retries within a millisecond, without backoff',
@@ -102,7 +102,7 @@ export const PAXOS_BUGS = defineBugs<Partial<PaxosSabotage>, PaxosSabotage, Stor
       change: {
         rules: { backOffUs: () => 1_000 },
       },
-      needs: { why: 'the first proposer that is left alone for a moment wins', schedule: duellingProposers },
+      needs: { why: 'a proposer wins as soon as it is briefly uncontested', schedule: duellingProposers },
     },
     'm8-reads-without-a-majority': {
       breaks: 'a leader answers reads although half of the members may follow another one',
@@ -121,7 +121,7 @@ export const PAXOS_BUGS = defineBugs<Partial<PaxosSabotage>, PaxosSabotage, Stor
       change: {
         rules: { mayServeReads: () => true },
       },
-      needs: { why: 'clients must ask in the moment after an election', schedule: readBeforeLeaderRecovery },
+      needs: { why: 'clients must read immediately after an election', schedule: readBeforeLeaderRecovery },
     },
     'm9-chosen-is-overwritten': {
       breaks: 'a member forgets its promises for chosen entries, and overwrites them',
@@ -136,12 +136,12 @@ export const PAXOS_BUGS = defineBugs<Partial<PaxosSabotage>, PaxosSabotage, Stor
       needs: { why: 'a proposal must be so late that another one is chosen for its slot', schedule: lateAccepts },
     },
     'r10-paxos-lease-from-the-answer': {
-      breaks: 'a read lease starts when answers arrive, not when the round leaves',
+      breaks: 'a read lease starts when the responses arrive, not when the heartbeat is sent',
       source: MASTER_LEASES,
       change: {
         rules: { leaseFromUs: (_, confirmedUs) => confirmedUs },
       },
-      needs: { why: 'an answer must be late by about a lease, and the last one', schedule: leases.lateAnswer },
+      needs: { why: 'the last response must be delayed by about one lease duration', schedule: leases.lateAnswer },
     },
     'r13-paxos-changes-on-a-guess': {
       breaks: 'a new leader changes the members before it knows whether an earlier change was chosen',
@@ -153,9 +153,8 @@ export const PAXOS_BUGS = defineBugs<Partial<PaxosSabotage>, PaxosSabotage, Stor
       },
     },
     'r14-paxos-asks-only-known-voters': {
-      breaks: 'a candidate does not ask the voters of a change that it is told of',
+      breaks: 'a candidate does not contact voters that it learns of from promises',
       source: RECONFIGURING,
-      // The rule makes a candidate also contact voters that it learns of from promises.
       change: { rules: { asksToldVoters: () => false } },
       needs: {
         why: 'the candidate must have accepted the change and not know that it was chosen',
@@ -163,7 +162,7 @@ export const PAXOS_BUGS = defineBugs<Partial<PaxosSabotage>, PaxosSabotage, Stor
       },
     },
     'r16-paxos-old-voters-leave-early': {
-      breaks: 'old voters leave before the new ones know that they vote',
+      breaks: 'old voters leave before the new ones know that they are voters',
       source: RECONFIGURING,
       change: {
         rules: { mayLeave: () => true },
@@ -180,7 +179,7 @@ export const PAXOS_BUGS = defineBugs<Partial<PaxosSabotage>, PaxosSabotage, Stor
         rules: { waitsOutLeases: () => false },
       },
       needs: {
-        why: 'a restart and a campaign must fall into what is left of one lease',
+        why: 'a restart and an election must both happen within the remainder of one lease',
         schedule: leases.restart,
       },
     },
@@ -190,7 +189,7 @@ export const PAXOS_BUGS = defineBugs<Partial<PaxosSabotage>, PaxosSabotage, Stor
       change: {
         rules: { keepsLeaseInHandover: () => true },
       },
-      needs: { why: 'the leader must be cut off before it hears of the campaign', schedule: leases.handOver },
+      needs: { why: 'the leader must be cut off before it hears of the election', schedule: leases.handOver },
     },
     's1-half-chooses': {
       breaks: 'an entry counts as chosen when half of the members have accepted it',
@@ -198,14 +197,14 @@ export const PAXOS_BUGS = defineBugs<Partial<PaxosSabotage>, PaxosSabotage, Stor
       change: { rules: halfIsEnough(PAXOS_RULES, 'choose') },
     },
     'paxos-late-entries-apply': {
-      breaks: 'an entry that an older leader left at a minority is applied after those of a newer leader',
+      breaks: 'an entry that an older leader replicated to a minority is applied after those of a newer leader',
       source:
         'Junqueira, Reed and Serafini, "Zab: High-performance Broadcast for Primary-Backup Systems", DSN 2011, §2',
       change: {
         rules: { isLate: () => false },
       },
       needs: {
-        why: 'two leaders must follow one another, and the second not hear of the first one’s last entries',
+        why: 'a new leader must be elected without learning of its predecessor’s last entries',
         schedule: entriesOfOldLeader,
       },
     },

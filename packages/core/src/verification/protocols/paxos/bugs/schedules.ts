@@ -117,7 +117,7 @@ export const entriesOfOldLeader: PaxosSchedule = (sabotage, seed, recording) => 
   // Member 4 learns of the old entries.
   elect(cluster, 4, [2, 5]);
   mustWrite(cluster, 4, 3_000_000, 'though three of five members are connected');
-  if (cluster.invariants.counts()['late'] === 0) throw new Violation('Schedule', 'nothing came late', cluster.nowUs);
+  if (cluster.invariants.counts()['late'] === 0) throw new Violation('Schedule', 'no entry of an older leader was chosen late', cluster.nowUs);
 };
 
 /**
@@ -262,7 +262,7 @@ export const lastVoterLeaves: PaxosSchedule = (sabotage, seed, recording) => {
     return type === 'applied';
   };
   if (cluster.runUntil(succeeded, 5_000_000)) return;
-  throw new Violation('Liveness', 'member 1 has left, member 2 has stayed alone, and nobody leads', cluster.nowUs);
+  throw new Violation('Liveness', 'member 1 has left, member 2 is the only member, and there is no leader', cluster.nowUs);
 };
 
 /** Schedules that expose bugs in read leases. */

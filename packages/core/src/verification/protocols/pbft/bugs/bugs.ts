@@ -75,7 +75,7 @@ export const PBFT_BUGS = defineBugs<PbftSimulationOptions, PbftSimulationOptions
       },
     },
     'b8-joins-nobody': {
-      breaks: 'a member leaves a view only by its own timeout, however many others have left',
+      breaks: 'a member leaves a view only on its own timeout, however many others have left',
       source: `${PBFT}, §4.4: liveness`,
       change: { rules: { joins: () => false } },
       needs: {
@@ -105,7 +105,7 @@ export const PBFT_BUGS = defineBugs<PbftSimulationOptions, PbftSimulationOptions
     },
     'r2-pbft-speaks-before-it-is-durable': {
       also: ['R24'],
-      breaks: 'fsync does nothing, so after a loss of power a member has forgotten what it signed',
+      breaks: 'fsync does nothing, so after a power loss a member has forgotten what it signed',
       source: 'zoo rule R2; consensus/pbft/SPEC.md lists what must be durable',
       change: {
         disk: skipDiskOperations(({ type }) => type === 'sync'),

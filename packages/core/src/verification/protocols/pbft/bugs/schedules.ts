@@ -35,5 +35,5 @@ export function unawareMember({ rules = {} }: PbftSimulationOptions, recording?:
   cluster.broadcast(cluster.request(CLIENT, 1, 'x', 1), [2, 3]);
   cluster.run(600 * MS);
   if (cluster.answers(CLIENT, 1).size > 0) return null;
-  return 'two members have left for another view 200 ms ago, and wait for one that has no reason of its own to leave';
+  return 'two members started a view change 200 ms ago, and still wait for a third that has no pending request';
 }

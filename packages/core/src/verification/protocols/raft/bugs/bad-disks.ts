@@ -41,7 +41,7 @@ export const BAD_DISK_BUGS = defineRaftBugs({
     needs,
   },
   'replacement-keeps-its-number': {
-    breaks: 'a member that lost its log asks to return under its former number, and so is never admitted',
+    breaks: 'a member that lost its log asks to return under its former ID, and so is never admitted',
     source: 'core/src/consensus/raft/SPEC.md, "Replacement"',
     change: { replacementRules: { numberOf: (_, former) => former } },
     needs,

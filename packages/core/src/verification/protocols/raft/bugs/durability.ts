@@ -34,7 +34,7 @@ export const DURABILITY_BUGS = defineRaftBugs({
     change: { logRules: { checksumHolds: () => true } },
   },
   'r20-corrupt-middle-cut': {
-    breaks: 'a corrupt middle of the log is treated as a torn end, and everything after it is dropped',
+    breaks: 'corruption in the middle of the log is treated as a torn tail, and everything after it is dropped',
     source: 'Alagappan and others, "Protocol-Aware Recovery for Consensus-Based Storage", FAST 2018',
     change: { logRules: { isCorruptMiddle: (witness): witness is number => witness === -1 } },
   },
@@ -43,7 +43,7 @@ export const DURABILITY_BUGS = defineRaftBugs({
     source: 'Rebello and others, "Can Applications Recover from fsync Failures?", ATC 2020',
     change: { disk: ignoreDiskErrors(['sync', 'syncDirectory']) },
     needs: {
-      why: 'a failed sync must be followed by a crash before anything else of the same file is synced',
+      why: 'a failed sync must be followed by a crash before the same file is synced again',
       schedule: powerLossAfterFailedSync,
     },
   },

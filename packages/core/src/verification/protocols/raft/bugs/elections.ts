@@ -122,12 +122,12 @@ export const ELECTION_BUGS = defineRaftBugs({
     change: { directory: () => 1 },
   },
   'r10-lease-from-the-reply': {
-    breaks: 'a read lease starts when replies arrive, not when requests leave',
+    breaks: 'a read lease starts when replies arrive, not when requests are sent',
     source: 'dissertation §6.4.1',
     change: {
       rules: { leaseFromUs: (_, confirmedUs) => confirmedUs },
     },
-    needs: { why: 'an answer must be late by about a lease, and the last one', schedule: leases.lateAnswer },
+    needs: { why: 'the last response must be delayed by about one lease duration', schedule: leases.lateAnswer },
   },
   'r25-votes-inside-a-lease': {
     breaks: 'a restarted member votes at once, although its leader may hold a read lease',
@@ -135,14 +135,14 @@ export const ELECTION_BUGS = defineRaftBugs({
     change: {
       rules: { waitsOutLeases: () => false },
     },
-    needs: { why: 'a restart and an election must fall into what is left of one lease', schedule: leases.restart },
+    needs: { why: 'a restart and an election must happen in the remainder of one lease', schedule: leases.restart },
   },
   'r25-lease-survives-a-transfer': {
     breaks: 'a leader keeps its read lease after it asked another member to take over',
     source: 'dissertation §6.4.1: "a leader must give up its lease before it transfers leadership"',
     change: { rules: { keepsLeaseInTransfer: () => true } },
     needs: {
-      why: 'the leader must be cut off between its request and the election, and be read from at once',
+      why: 'the leader must be cut off between its request and the election, and immediately serve a read',
       schedule: leases.handOver,
     },
   },

@@ -148,7 +148,7 @@ export const LEASE_BUGS = defineRaftBugs({
     change: {
       lessor: () => new Lessor(unfencedRules),
     },
-    needs: { why: 'a leader must be cut off in the moment in which a lease runs out', schedule: lateRevocation },
+    needs: { why: 'a leader must be cut off just as a lease expires', schedule: lateRevocation },
   },
   'lease-kept-alive-by-a-former-leader': {
     breaks: 'a leader answers a keep-alive without confirming that it still leads',
@@ -157,7 +157,7 @@ export const LEASE_BUGS = defineRaftBugs({
       rules: { majority: unconfirmedReads },
     },
     needs: {
-      why: 'the keep-alive must fall into the moment in which another already leads',
+      why: 'the keep-alive must reach the old leader just after its successor is elected',
       schedule: keepAliveAtDeposedLeader,
     },
   },

@@ -24,7 +24,7 @@ export const MEMBERSHIP_BUGS = defineRaftBugs({
     source: 'Raft paper §6: "separate majorities from both the old and new configurations"',
     change: { rules: { votingSets: (configuration) => [[...new Set(votingSets(configuration).flat())]] } },
     needs: {
-      why: 'an exchange of two voters at once must meet a partition between them and the others',
+      why: 'two voters must be replaced together while they are partitioned from the others',
       schedule: replaceVotersDuringPartition,
     },
   },
@@ -33,7 +33,7 @@ export const MEMBERSHIP_BUGS = defineRaftBugs({
     source: 'Raft paper §6, Figure 10',
     change: { rules: { votingSets: (configuration) => votingSets(configuration).slice(0, 1) } },
     needs: {
-      why: 'an exchange of two voters at once must meet a partition between them and the others',
+      why: 'two voters must be replaced together while they are partitioned from the others',
       schedule: replaceVotersDuringPartition,
     },
   },
@@ -47,17 +47,17 @@ export const MEMBERSHIP_BUGS = defineRaftBugs({
     source: 'dissertation §4.1',
     change: { rules: { revertsConfiguration: () => false } },
     needs: {
-      why: 'in few seeds of the general campaign do several voters change at once',
+      why: 'the default scenario rarely changes several voters together',
       search: (sabotage) => raftMembershipStorm({ sabotage }),
     },
   },
   'r16-leaves-before-it-is-committed': {
     breaks:
-      'a member that has no vote in its newest configuration never campaigns, although only it may have that configuration',
+      'a member that has no vote in its newest configuration never campaigns, although it may hold the only copy',
     source: 'dissertation §4.2.2',
     change: { rules: { mayCampaign: (votesInNewest) => votesInNewest } },
     needs: {
-      why: 'a leader that removes itself must die between its last entry and that entry’s first copy',
+      why: 'a leader that removes itself must die after appending its last entry but before replicating it',
       schedule: lastVoterDies,
     },
   },

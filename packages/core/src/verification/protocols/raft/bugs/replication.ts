@@ -18,7 +18,7 @@ export const REPLICATION_BUGS = defineRaftBugs({
     source: 'Raft paper §5.4.2, Figure 8',
     change: { rules: { mayCommit: () => true } },
     needs: {
-      why: 'a leader sends its own no-op behind older entries in one message, so only a full message separates them',
+      why: 'a leader sends its own no-op after older entries in one message, so only a full message separates them',
       schedule: figure8,
     },
   },
@@ -28,7 +28,7 @@ export const REPLICATION_BUGS = defineRaftBugs({
     change: { rules: halfIsEnough(RAFT_RULES, 'commit') },
   },
   's1-confirms-before-copying': {
-    breaks: 'a leader confirms a write at once, and copies it only with its next heartbeat',
+    breaks: 'a leader acknowledges a write immediately, and replicates it only with its next heartbeat',
     source: 'Raft paper §5.3',
     change: {
       rules: { majority: (members, purpose) => (purpose === 'commit' ? 1 : RAFT_RULES.majority(members, purpose)) },
@@ -57,7 +57,7 @@ export const REPLICATION_BUGS = defineRaftBugs({
     change: { rules: { mayTruncate: () => true } },
   },
   'r5-never-truncates': {
-    breaks: 'a follower keeps its own entries where the leader has others',
+    breaks: 'a follower keeps its own entries where the leader has conflicting ones',
     source: 'Raft paper, Figure 2, AppendEntries step 3',
     change: { rules: { mayTruncate: () => false } },
   },
@@ -71,7 +71,7 @@ export const REPLICATION_BUGS = defineRaftBugs({
     },
   },
   'r6-commits-unverified-entries': {
-    breaks: 'a follower commits as far as its leader, without comparing the logs so far',
+    breaks: 'a follower commits up to the commit index of its leader without checking that their logs match',
     source: 'Raft paper, Figure 2, AppendEntries step 5: index of last new entry',
     change: { rules: { followerCommit: (leaderCommit) => leaderCommit } },
   },
@@ -87,7 +87,7 @@ export const REPLICATION_BUGS = defineRaftBugs({
     change: { rules: { matchIndex: (previousIndex, entries) => previousIndex + entries + 1 } },
   },
   'r7-rejection-moves-match': {
-    breaks: "a leader takes the hint in a rejection for the follower's progress",
+    breaks: "a leader mistakes the hint in a rejection for the follower's progress",
     source: 'Raft paper, Figure 2, leaders: a failed AppendEntries changes only nextIndex',
     change: {
       replica: received('conflict', (message, status) =>
@@ -168,7 +168,7 @@ export const REPLICATION_BUGS = defineRaftBugs({
       rules: { asksFirst: () => false, sticksToLeader: () => false },
     },
     needs: {
-      why: 'it costs elections, never data: it violates no invariant of the general campaign',
+      why: 'the bug causes extra elections but loses no data, so it violates no invariant',
       schedule: longAbsence,
     },
   },

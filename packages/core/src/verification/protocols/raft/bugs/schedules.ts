@@ -175,7 +175,7 @@ export const longAbsence: Schedule = (sabotage, seed, recording) => {
   cluster.run(1_000_000);
   const now = cluster.member(cluster.leader()).status()?.term ?? 0;
   if (cluster.leader() === leader && now === term) return;
-  const sentence = `member ${absent} came back after 3 s, and the term rose from ${term} to ${now} though the leader was well`;
+  const sentence = `member ${absent} came back after 3 s, and the term rose from ${term} to ${now} though the leader was healthy`;
   throw new Violation('Stability', sentence, cluster.nowUs);
 };
 
@@ -194,7 +194,7 @@ export const deafLeader: Schedule = (sabotage, seed, recording) => {
     return type === 'applied';
   };
   if (cluster.runUntil(accepted, 5_000_000)) return;
-  const sentence = `no write succeeded within 5 s, though only member ${deaf}, which leads, hears nobody`;
+  const sentence = `no write succeeded within 5 s, though only member ${deaf}, the leader, is unable to receive`;
   throw new Violation('Availability', sentence, cluster.nowUs);
 };
 
@@ -236,7 +236,7 @@ export const lastVoterDies: Schedule = (sabotage, seed, recording) => {
   cluster.filter = null;
   cluster.restart(1);
   if (cluster.runUntil(() => cluster.member(2).status()?.role === 'leader', 5_000_000)) return;
-  const sentence = 'member 1 has left, member 2 has stayed alone, and nobody leads';
+  const sentence = 'member 1 has left, member 2 is the only member, and there is no leader';
   throw new Violation('Liveness', sentence, cluster.nowUs);
 };
 

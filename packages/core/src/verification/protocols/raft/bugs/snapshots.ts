@@ -118,7 +118,7 @@ export const snapshotsUnderLoad: Schedule = (sabotage, seed, recording) => {
     const lag = cluster.invariants.appliedIndex - (cluster.member(3).status()?.appliedIndex ?? 0);
     if (cluster.invariants.snapshotsInstalled > 0 && lag < 10) return;
   }
-  const sentence = `member 3 installed ${cluster.invariants.snapshotsInstalled} snapshots in a row, each too old to go on from`;
+  const sentence = `member 3 installed ${cluster.invariants.snapshotsInstalled} snapshots in a row, each too old to resume replication from`;
   throw new Violation('Liveness', sentence, cluster.nowUs);
 };
 

@@ -33,7 +33,7 @@ export const REGISTER_BUGS = defineBugs<Partial<RegisterRules>, Partial<Register
   {
     'g1-counts-only-the-reached': {
       also: ['S1'],
-      breaks: 'a majority is taken of the members that answered, so one alone is a majority',
+      breaks: 'the majority is computed over the members that responded, so a single member is a majority',
       source: ABD,
       change: { majority: (_configured, reached) => Math.floor(reached / 2) + 1 },
     },
@@ -64,13 +64,13 @@ export const REGISTER_BUGS = defineBugs<Partial<RegisterRules>, Partial<Register
       },
     },
     'g4-writes-back-once': {
-      breaks: 'a strong read returns although its write-back met a newer version',
+      breaks: 'a strong read returns although its write-back found a newer version',
       source: `${ABD}, with weaker writes on the same keys`,
       change: {
         confirms: false,
       },
       needs: {
-        why: 'a read, a strong and a weaker write must interleave in one way',
+        why: 'a read, a strong write and a weaker write must interleave in one specific order',
         schedule: throwingSchedule('Registers', weakerWriteDuringRead),
       },
     },
@@ -103,13 +103,13 @@ export const REGISTER_BUGS = defineBugs<Partial<RegisterRules>, Partial<Register
       },
     },
     'g6-believes-gone-directories': {
-      breaks: 'answers of a lost data directory count for the one that replaced it',
+      breaks: 'responses from a lost data directory are attributed to its replacement',
       source: 'Michael and others, "Recovering shared objects without stable storage" (2017)',
       change: {
         knowsGoneDirectories: false,
       },
       needs: {
-        why: 'an answer must be under way while its disk is lost and replaced',
+        why: 'a response must be in flight while the disk of its sender is lost and replaced',
         schedule: throwingSchedule('Registers', lateAckFromLostDisk),
       },
     },
@@ -147,7 +147,7 @@ export const REGISTER_BUGS = defineBugs<Partial<RegisterRules>, Partial<Register
         dotsGoOn: false,
       },
       needs: {
-        why: 'a key must be collected between a read and a write of one client',
+        why: 'a key must be collected between a read and a write by the same client',
         schedule: throwingSchedule('Registers', oldContextAfterCollection),
       },
     },
@@ -169,7 +169,7 @@ export const REGISTER_BUGS = defineBugs<Partial<RegisterRules>, Partial<Register
       change: { confirmsRanges: false },
     },
     'g1-pages-without-end': {
-      breaks: "a strong range takes the end of one member's page for the end of all keys",
+      breaks: "a strong range mistakes the end of one member's page for the end of all keys",
       source: `${ABD}, for every key of a range`,
       change: { pagesEnd: false },
     },
@@ -196,7 +196,7 @@ export const REGISTER_BUGS = defineBugs<Partial<RegisterRules>, Partial<Register
         readsVisible: false,
       },
       needs: {
-        why: 'between a write and what it depends on there is seldom time for a read',
+        why: 'a read seldom falls between the arrival of a write and that of its dependency',
         schedule: throwingSchedule('Registers', effectBeforeCause),
       },
     },
@@ -212,7 +212,7 @@ export const REGISTER_BUGS = defineBugs<Partial<RegisterRules>, Partial<Register
         guardsResurrection: false,
       },
       needs: {
-        why: 'a copy must be under way until every member has forgotten',
+        why: 'a copy must stay in flight until every member has collected the tombstone',
         schedule: throwingSchedule('Registers', lateCopyOfADeletedValue),
       },
     },
@@ -223,7 +223,7 @@ export const REGISTER_BUGS = defineBugs<Partial<RegisterRules>, Partial<Register
         allowsSuccessors: false,
       },
       needs: {
-        why: 'no member that keeps the other rules gives out such a tag',
+        why: 'no member that follows the other rules issues such a tag',
         schedule: throwingSchedule('Registers', tagFromTheFuture),
       },
     },
@@ -233,13 +233,13 @@ export const REGISTER_BUGS = defineBugs<Partial<RegisterRules>, Partial<Register
       change: { fetchesAfterMove: false },
     },
     'g16-answers-earlier-members': {
-      breaks: 'members answer one that knows only the earlier members, and whose majorities are too small',
+      breaks: 'members respond to a peer with an outdated membership, whose quorums are too small',
       source: 'Lynch and Shvartsman, "RAMBO" (2002): old configurations are retired',
       change: {
         separatesEpochs: false,
       },
       needs: {
-        why: 'a member must lag behind a change and ask one that missed a write',
+        why: 'a member must lag behind a change and query a peer that missed a write',
         schedule: throwingSchedule('Registers', readWithOldMembership),
       },
     },
@@ -256,7 +256,7 @@ export const REGISTER_BUGS = defineBugs<Partial<RegisterRules>, Partial<Register
     },
     's4-orders-by-wall-clock': {
       breaks:
-        'versions are ordered by milliseconds alone; of two with the same time each member keeps the first that it saw',
+        'versions are ordered by milliseconds alone; in a tie, each member keeps the first that it saw',
       source: 'Lamport, "Time, clocks, and the ordering of events in a distributed system" (1978)',
       change: { compare: (a, b) => (a?.time.physicalMs ?? 0) - (b?.time.physicalMs ?? 0) },
     },

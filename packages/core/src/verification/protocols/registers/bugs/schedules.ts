@@ -1,7 +1,6 @@
 /**
  * Hand-written schedules for the registers. Each returns a description of the violation, or null. A tag is the
- * timestamp that orders versions. `cluster.cut` selects messages to drop, and `cluster.told` returns an operation's
- * outcome as a string.
+ * timestamp that orders versions.
  */
 
 import { utf8 } from '../../../../base/bytes.ts';
@@ -14,7 +13,7 @@ import { carriesVersions, newCluster } from './recorded-cluster.ts';
 const SECOND = 1_000 * MS;
 
 function describeMismatch(what: string, found: string | null, expected: string): string | null {
-  return found === expected ? null : `${what}: ${found ?? 'no answer'}, where ${expected} was owed`;
+  return found === expected ? null : `${what}: ${found ?? 'no answer'}, where ${expected} was expected`;
 }
 
 /**
@@ -62,7 +61,7 @@ export function retryAfterOverwrite(rules: Partial<RegisterRules>, recording?: R
   );
   return seen === 'a'
     ? describeMismatch(
-        'after a was read, and overwritten',
+        'after "a" was read and then overwritten',
         cluster.runAndGetOutcome(cluster.read(2, 'x', 'strong')),
         'b',
       )
@@ -79,7 +78,7 @@ export function lostDiskThenMajority(rules: Partial<RegisterRules>, recording?: 
   cluster.start(2);
   cluster.run(5 * SECOND);
   const found = cluster.runAndGetOutcome(cluster.read(3, 'x', 'strong'));
-  return found === 'absent' ? 'a strong write that a majority acknowledged is gone with one disk' : null;
+  return found === 'absent' ? 'a strong write that a majority acknowledged was lost with a single disk' : null;
 }
 
 /** A member responds and then loses its disk. The late response completes a quorum. */
@@ -98,7 +97,7 @@ export function lateAckFromLostDisk(rules: Partial<RegisterRules>, recording?: R
   cluster.heldMessages = heldAcks;
   cluster.release();
   if (cluster.told(write) !== 'written at strong') return null;
-  return 'a strong write was acknowledged that one member holds: its other copy was on the disk that is gone';
+  return 'only one member holds an acknowledged strong write: its other copy was on the lost disk';
 }
 
 /**
@@ -115,7 +114,7 @@ export function readWithOldMembership(rules: Partial<RegisterRules>, recording?:
   cluster.cut = (from, to, message) => ((to === 2 || to === 3) && carriesVersions(message)) || (from === 3 && to === 1);
   if (cluster.runAndGetOutcome(cluster.write(4, 'x', 'new', 'strong'), 100 * MS) !== 'written at strong') return null;
   const found = cluster.runAndGetOutcome(cluster.read(3, 'x', 'strong'));
-  return found === 'old' ? 'a strong read returned a value that had been overwritten strongly before' : null;
+  return found === 'old' ? 'a strong read returned a value that a strong write had already overwritten' : null;
 }
 
 /** The wall clock of one member is a minute ahead of all others while the member writes. */
@@ -129,7 +128,7 @@ export function clockAhead(rules: Partial<RegisterRules>, recording?: Recording)
   cluster.run(100 * MS);
   const outcome = cluster.answers.get(write);
   const aheadMs = outcome?.type === 'written' ? outcome.tag.time.physicalMs - cluster.member(2).wallMs : 0;
-  return aheadMs > 1_000 ? `one clock that is ahead took another one along, by ${Math.floor(aheadMs)} ms` : null;
+  return aheadMs > 1_000 ? `a fast clock dragged another clock forward by ${Math.floor(aheadMs)} ms` : null;
 }
 
 /** A key has a tag from far in the future, and a client wants to write the key. */
@@ -183,7 +182,7 @@ export function oldContextAfterCollection(rules: Partial<RegisterRules>, recordi
   cluster.runAndGetOutcome(cluster.writeSibling(1, 's/x', 'b'));
   cluster.runAndGetOutcome(cluster.writeSibling(2, 's/x', 'c', { context }));
   cluster.run(SECOND);
-  return describeMismatch('beside a value that no context has seen', cluster.siblings(3, 's/x').values.join(), 'c,b');
+  return describeMismatch('the siblings after a write with a stale context', cluster.siblings(3, 's/x').values.join(), 'c,b');
 }
 
 /** A client writes the same key repeatedly without ever reading it. */
@@ -191,7 +190,7 @@ export function blindWriter(rules: Partial<RegisterRules>, recording?: Recording
   const cluster = newCluster({ rules, buckets: SIBLING_BUCKETS, limits: { siblings: 8 } }, recording);
   for (let i = 0; i < 20; i++) cluster.runAndGetOutcome(cluster.writeSibling(1, 's/x', `${i}`), MS);
   const { length } = cluster.siblings(1, 's/x').values;
-  return length > 8 ? `a key has ${length} siblings, for its writer never reads` : null;
+  return length > 8 ? `a key has ${length} siblings, because its writer never reads` : null;
 }
 
 /**
@@ -223,7 +222,7 @@ export function lateCopyOfADeletedValue(rules: Partial<RegisterRules>, recording
   cluster.release();
   cluster.run(30 * SECOND);
   return describeMismatch(
-    'a deleted key, when a late copy has arrived',
+    'a deleted key, after a late copy has arrived',
     cluster.told(cluster.read(3, 'x', 'eventual')),
     'absent',
   );

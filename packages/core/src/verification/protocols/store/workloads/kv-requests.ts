@@ -1,6 +1,6 @@
 /**
- * Shorthand constructors of key-value store requests, for workloads. `ask` builds a workload step that proposes a
- * request, and `askRead` one that only reads.
+ * Shorthand constructors of key-value store requests and of the workload steps that send them. A step's `changes` flag
+ * is true for writes.
  */
 import { utf8 } from '../../../../base/bytes.ts';
 import type { Compare, KvRequest, RequestOp } from '../../../../kv/index.ts';
