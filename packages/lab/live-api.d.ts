@@ -8,7 +8,7 @@ export interface LiveState {
   readonly cuts: readonly (readonly [from: number, to: number])[];
   /** The quorum size. */
   readonly majority: number;
-  /** The actions that the server allows: cutting links, and stopping members. */
+  /** The actions that the server permits: `cut` for cutting links, and `stop` for stopping members. */
   readonly may: { readonly cut: boolean; readonly stop: boolean };
   /** The current load, or null until two samples have been taken. */
   readonly load: LiveLoad | null;
@@ -21,7 +21,7 @@ export interface LiveMember {
   readonly address: string;
   /** The member's role, or null if it is unreachable. */
   readonly role: LiveRole | null;
-  /** Whether its process runs; null if no supervisor reports it. */
+  /** Whether the member's process is running; null if no supervisor reports its state. */
   readonly isRunning: boolean | null;
   readonly isVoter: boolean;
   readonly term: number;
@@ -31,7 +31,7 @@ export interface LiveMember {
   readonly applied: number;
   readonly lastIndex: number;
   readonly keys: number;
-  /** Members to which it has a connection, itself included. */
+  /** The members that this member is connected to, including itself. */
   readonly reaches: readonly number[];
   /** Why the member rejects writes for lack of space, or null if it does not. */
   readonly whyNoSpace: string | null;

@@ -32,7 +32,7 @@ export interface Network {
 
 /**
  * The files in the member's directory, by name. Operations on one file complete in the order in which they were
- * submitted. Appended bytes must not be modified afterwards, unless the disk releases them.
+ * submitted. Appended bytes must not be modified afterwards, except as `releasesBytes` allows.
  */
 export interface Disk {
   /** Whether the caller may reuse appended bytes once the result is reported. Default: false. */

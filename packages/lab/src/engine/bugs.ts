@@ -6,6 +6,6 @@ export function findRaftBug(id: string): Instrumentation['bug'] {
   const caughtBy = BUGS.find((bug) => bug.id === id)?.caughtBy;
   if (caughtBy !== undefined && 'raft' in caughtBy) return { ...noSabotage(), ...caughtBy.raft };
   throw new Error(
-    `The page cannot switch on "${id}". It can switch on the bugs of the zoo that members of Raft can have.`,
+    `The page cannot inject the bug "${id}". Choose a zoo bug that applies to Raft members.`,
   );
 }

@@ -42,13 +42,13 @@ export function createDareCluster(members: number, instrumentation: Instrumentat
 }
 
 interface Writer {
-  /** The member at which its operation is pending, or 0 between two operations. */
+  /** The member at which the client's operation is pending, or 0 between operations. */
   member: number;
   /** When the client's turn began or it last got a response. Null between two turns. */
   sinceUs: number | null;
-  /** When its last operation began. */
+  /** When the client's last operation began. */
   askedUs: number;
-  /** The counter value that it has read in this turn, or null. */
+  /** The counter value that the client has read in this turn, or null. */
   read: number | null;
 }
 

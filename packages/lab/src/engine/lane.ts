@@ -159,7 +159,7 @@ function apply(run: AnyRun, change: Change, recorder: Recorder | null): void {
     }
     case 'read': {
       const { member } = change;
-      // Readers take client numbers from the top, because writers start at the bottom.
+      // Readers use the highest client numbers, because writers start with the lowest.
       const client = CLIENTS - member;
       recorder?.onRead(member, client);
       return run.clients?.perform({ client, member, timeoutUs: REQUEST_TIMEOUT_US, f: 'read', key: 'x', value: null });

@@ -34,7 +34,7 @@ export const engine: Engine = {
     if (content === null) return { word: '', tone: 'quiet' };
     if (kind === 'proposal') return { word: formatBatch(entriesOf(content)), tone: 'entry' };
     if (kind === 'reply') return labelReply(content);
-    // Prepares to the primary stay unlabelled, because it made the proposal itself.
+    // Prepares sent to the primary stay unlabelled, because the primary made the proposal itself.
     if (kind === 'prepare' && receiver.role !== 'leader') return { word: formatPrepare(sender, content), tone: 'ask' };
     return LABELS[kind] ?? { word: '', tone: 'quiet' };
   },

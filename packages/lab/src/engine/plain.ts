@@ -4,7 +4,7 @@
  */
 import type { AnyScenario, AnySpec, Engine } from './engine.ts';
 
-/** Without faults, clients need no long think time. */
+/** Upper limit on the clients' think time. Long pauses are unnecessary in a fault-free run. */
 const MAX_THINK_TIME_US = 4_000;
 const FOREVER_US = 1e12;
 

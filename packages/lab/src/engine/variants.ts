@@ -15,7 +15,10 @@ export const CLUSTERS: { readonly [variant in Exclude<Variant, 'dare'>]: Engine[
   joining: (members, instrumentation) => createLenientCluster(members, instrumentation, { initial: 3 }),
 };
 
-/** Checks only Election Safety, which no lesson violates, because a violation ends the run. */
+/**
+ * Creates a cluster that checks only Election Safety. A violation would end the run, and no lesson violates that
+ * invariant.
+ */
 function createLenientCluster(
   members: number,
   instrumentation: Instrumentation,

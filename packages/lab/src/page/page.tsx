@@ -38,8 +38,8 @@ export function Page({ run }: { readonly run: RunStore }): JSX.Element {
     };
   }, []);
   useSignalEffect(() => {
-    // The Dare view (the opening challenge) needs its own kind of run and vice versa, so the view is switched to match
-    // the run.
+    // The Dare view (the opening challenge) needs a Dare run, and the Cluster view needs an ordinary run, so the view
+    // is switched to match the run.
     const matchingView = run.setup.value.variant === 'dare' ? 'dare' : 'cluster';
     if (view.value !== (matchingView === 'dare' ? 'cluster' : 'dare')) return;
     view.value = matchingView;

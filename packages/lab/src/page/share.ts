@@ -2,14 +2,14 @@
 import type { RunStore } from '../run/store.ts';
 import { isLocal, linkForOthers } from '../save/link-for-others.ts';
 
-/** Desktop browsers have a share sheet too, but their users expect the clipboard. */
+/** Whether to use the native share sheet. Desktop browsers have one too, but their users expect the clipboard. */
 export function hasShareSheet(): boolean {
   return 'share' in navigator && matchMedia('(pointer: coarse)').matches;
 }
 
 /**
- * Shares an address of the page, with `text` before the link. Returns whether both were copied to the clipboard. Call
- * it directly from a click handler, because browsers require a user gesture.
+ * Shares a link to `address`, preceded by `text`. Returns whether the text and link were copied to the clipboard. Call
+ * this directly from a click handler, because browsers require a user gesture.
  */
 export async function share(run: RunStore, address: string, text = ''): Promise<boolean> {
   const url = linkForOthers(address);

@@ -3,7 +3,7 @@ import type { OpenedFile } from '../views/runs/opened.ts';
 import type { ReplayedRun } from '../views/runs/replayed-run.ts';
 
 export interface ReportContent {
-  /** The report's subject: a replayed run, or another opened file such as a history or a log. */
+  /** The report's subject: a replayed run (`told`), or another file such as a history or a log (`opened`). */
   readonly shown: { readonly told: ReplayedRun } | { readonly opened: OpenedFile };
   /** Suggested next steps, such as commands. */
   readonly hints: readonly string[];
@@ -23,7 +23,7 @@ export async function renderReport(template: string, content: ReportContent): Pr
   return template.replace(PLACEHOLDER, () => `${btoa(text)}</script>`);
 }
 
-/** Returns the encoded content of a report, or null if the text is not one. The page itself is never executed. */
+/** Returns the encoded content of a report page, or null if `page` is not a report. The page is never executed. */
 export function extractEncodedContent(page: string): string | null {
   return /<script type="text\/plain" id="run">([^<]*)/.exec(page)?.[1] ?? null;
 }

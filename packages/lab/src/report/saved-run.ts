@@ -17,7 +17,7 @@ export interface ReportState {
   readonly story: readonly StoryMoment[];
 }
 
-/** Maximum moments listed for a run with a violation (`broken`) and for one without (`kept`). */
+/** Maximum number of moments listed in the story. */
 const MOMENTS_MAX = { broken: 200, kept: 40 } as const;
 
 export function loadReport({ shown }: ReportContent): ReportState {
@@ -39,7 +39,7 @@ export function loadReport({ shown }: ReportContent): ReportState {
     run,
     story: narrateSteps(
       causalSlice(replayedRun.steps),
-      MOMENTS_MAX[replayedRun.violation === null ? 'kept' : 'broken'],
+      MOMENTS_MAX[replayedRun.violation === null ? 'passed' : 'failed'],
     ),
   };
 }

@@ -5,7 +5,7 @@ import { distance, type Layout, lerp, type Point } from './layout.ts';
 export interface ClientShape extends Point {
   readonly name: string;
   readonly mood: SceneClient['mood'];
-  /** Half of the figure's width. */
+  /** Half of the figure's width, in pixels. */
   readonly half: number;
   readonly bubble: (Point & { readonly width: number; readonly height: number; readonly text: string }) | null;
   /** The SVG path to the replica that the client talks to, or empty. */

@@ -6,7 +6,7 @@ import type { JSX } from 'preact';
 
 type ElementCache = <Data>(name: string, data: Data, create: (data: Data) => JSX.Element) => JSX.Element;
 
-/** Returns a function that creates an element, or returns the last one of this name if its data are equal. */
+/** Returns a function that creates a named element, or reuses the cached element if its data has not changed. */
 export function createElementCache(): ElementCache {
   const cache = new Map<string, { readonly data: unknown; readonly element: JSX.Element }>();
   return (name, data, create) => {

@@ -1,10 +1,10 @@
-/** Names of replicas in sentences. Pointing at one dims the other replicas. */
+/** Renders replica names inside sentences. Hovering over a name dims the other replicas. */
 import { signal } from '@preact/signals';
 import type { JSX } from 'preact';
 import { memberName, type Scene } from '../run/scene.ts';
 import { memberLook } from './shapes.ts';
 
-/** A sentence: strings, and member numbers where names go. */
+/** A sentence, as a list of strings and member IDs. Each ID is rendered as that member's name. */
 export type Words = readonly (string | number)[];
 
 /** Returns a sentence as plain text. */

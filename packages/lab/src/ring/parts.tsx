@@ -150,7 +150,7 @@ function Description({
 
 interface BadgeProps extends Point {
   readonly radius: number;
-  /** A cross marks a stopped replica, and ≠ one that equivocates. */
+  /** A cross marks a stopped replica, and ≠ marks an equivocating replica. */
   readonly sign: 'cross' | 'not equal';
 }
 

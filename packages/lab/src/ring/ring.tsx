@@ -82,7 +82,7 @@ type PointerEvents = Pick<
   'onPointerDown' | 'onPointerMove' | 'onPointerUp' | 'onPointerLeave' | 'onClickCapture'
 >;
 
-/** Handles dragging a line through the ring, and clicking a message. `drawn` is the line dragged so far. */
+/** Handles dragging a line through the ring, and clicking a message. `dragLine` is the line dragged so far. */
 function usePointer(shapes: RingShapes, actions: RingActions): { drawn: Line | null; events: PointerEvents } {
   const line = useSignal<Line | null>(null);
   const wasDragged = useRef(false);

@@ -84,7 +84,8 @@ function newRiver(layout: Layout, cuts: readonly Link[]): River | null {
 }
 
 /**
- * In a narrow picture, descriptions are below the replicas, so at the sides the river stays near the lower neighbour.
+ * Adjusts the angle at which the river passes between two replicas. In a narrow picture, descriptions are below the
+ * replicas, so the river is shifted towards the lower replica.
  */
 function adjustGapAngle({ isNarrow, positions }: Layout, angle: number): number {
   const isBelowReplica = isNarrow && angle > (2 * Math.PI) / positions.length && Math.cos(angle) < 0.1;

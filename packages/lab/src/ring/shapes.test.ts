@@ -143,7 +143,7 @@ describe('messages', () => {
 });
 
 describe('the river that depicts a partition', () => {
-  test('separates any two groups of adjacent replicas without covering one', () => {
+  test('separates any two groups of adjacent replicas without covering a replica', () => {
     for (let first = 1; first <= 5; first++) {
       for (const size of [1, 2]) {
         const group = Array.from({ length: size }, (_, i) => ((first - 1 + i) % 5) + 1);

@@ -43,7 +43,7 @@ export interface ReadShape extends Point {
   readonly height: number;
   readonly text: string;
   readonly isAnswered: boolean;
-  /** The tip of the bubble's tail. `root` is the x coordinate of the tail's base. */
+  /** The tip of the bubble's tail. `tailBaseX` is the x coordinate of the tail's base. */
   readonly tip: Point;
   readonly root: number;
 }
@@ -111,7 +111,7 @@ const ELLIPSIS = { text: '…', look: 'earlier', width: 12 } as const;
 const CLIENT_WIDTH = 44;
 /** Half the width of the role and term label under a replica. */
 const ROLE_HALF_WIDTH = 64;
-/** Messages fade in after they have left their sender, where several overlap, and fade out as they arrive. */
+/** Messages fade in as they leave their sender, because several overlap there. They fade out as they arrive. */
 const FADE_IN = { from: 0.03, to: 0.17 };
 const FADE_OUT = 0.06;
 

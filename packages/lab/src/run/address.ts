@@ -76,7 +76,7 @@ export function parseAddress(hash: string): Address {
 function parseSetup(fields: URLSearchParams): Setup {
   const protocol = (Object.keys(PROTOCOLS) as ProtocolId[]).find((name) => fields.has(name)) ?? FIRST_SETUP.protocol;
   const members = fields.has(protocol) ? parseNumber(fields.get(protocol), MEMBERS_MAX) : FIRST_SETUP.members;
-  if (members === 0) throw malformedLink('a cluster has members');
+  if (members === 0) throw malformedLink('a cluster needs at least one member');
   const seed = fields.has('seed') ? parseNumber(fields.get('seed'), 2 ** 32) : FIRST_SETUP.seed;
   const [course = 'calm'] = /^(hunt|trace-[\w-]+)$/.exec(fields.get('course') ?? '') ?? [];
   const [bug] = /^[\w-]+$/.exec(fields.get('bug') ?? '') ?? [];
@@ -150,7 +150,7 @@ function parseChange(type: string, rest: string, members: number): Change {
       return { type, member: parseMember(parts[0]), value: parseNumber(parts[1], 1e9) };
     case 'clock': {
       const percent = parseNumber(parts[1], 190);
-      if (percent < 10) throw malformedLink('a clock never stands still');
+      if (percent < 10) throw malformedLink('a clock speed must be at least 10 %');
       return { type, member: parseMember(parts[0]), percent };
     }
     case 'members': {

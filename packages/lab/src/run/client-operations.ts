@@ -46,7 +46,7 @@ const endTime = ({ end }: ClientOperation): number => end?.atUs ?? Number.POSITI
 
 /**
  * Assigns each operation to a figure, as an index into `FIGURES`. A client keeps its figure. A new client gets the
- * figure on the side of its replica, unless that one is waiting and the other is free.
+ * figure on the side of its replica, unless that figure is waiting for a response and the other figure is free.
  */
 export function assignFigures(operations: readonly ClientOperation[], members: number): number[] {
   const figures: number[] = [];

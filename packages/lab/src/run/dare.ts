@@ -1,7 +1,7 @@
 /** Constants of the Dare (the lab's opening challenge) that the engine and the page share. */
 import type { Setup } from './setup.ts';
 
-/** The clients, by process number. Each has a home member, and a partition leaves it on that member's side. */
+/** The clients, by process number. Each client has a home member, and stays on that member's side of a partition. */
 export const WRITERS = [
   { name: 'Ann', homeOf: (members: number): number => members },
   { name: 'Ben', homeOf: (members: number): number => Math.min(2, members) },

@@ -5,7 +5,7 @@ import type { RunStore } from './store.ts';
 
 /**
  * Switching views keeps the run, with two exceptions: the Dare (the lab's opening challenge) needs its own clients, and
- * the Cluster view drops scheduled changes. `addressSetup` is the setup in the URL.
+ * the Cluster view drops scheduled changes.
  */
 export function enterView(run: RunStore, view: string, addressSetup: Setup): void {
   const isShown = run.scene.peek() !== null;

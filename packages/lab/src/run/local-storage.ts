@@ -1,4 +1,4 @@
-/** Access to localStorage. If the browser forbids it or it is full, nothing is stored. */
+/** Access to localStorage. If storage is blocked or full, nothing is stored. */
 
 export function readStored(key: string): string | null {
   try {

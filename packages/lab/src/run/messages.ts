@@ -11,7 +11,7 @@ export interface Plan {
   readonly first: { readonly forkUs: number; readonly changes: readonly TimedChange[] } | null;
 }
 
-/** Returns the changes that the run does not share with the one from which it was forked, or all if there is none. */
+/** Returns the changes made since the run was forked, or all changes if there is no fork. */
 export function changesSinceFork({ changes, first }: Plan): readonly TimedChange[] {
   if (first === null) return changes;
   const firstDifferentIndex = changes.findIndex(
@@ -21,10 +21,7 @@ export function changesSinceFork({ changes, first }: Plan): readonly TimedChange
 }
 
 export type ToEngine =
-  /**
-   * Opens a run. `opening` is a request ID, which the response repeats. `code` is the path of the user's own scenario,
-   * or null.
-   */
+  /** Opens a run. The response echoes `requestId`. `code` is the path of the user's own scenario, or null. */
   | { readonly type: 'open'; readonly plan: Plan; readonly opening: number; readonly code: string | null }
   /** Runs ahead until this time. */
   | { readonly type: 'run'; readonly untilUs: number }
@@ -46,5 +43,5 @@ export type ToPage =
   /** Lane 1 is now a copy of lane 0. */
   | { readonly type: 'forked' }
   | { readonly type: 'explained'; readonly atUs: number; readonly sentences: readonly string[] }
-  /** `opening` identifies the run that could not be opened. It is null if an open run failed. */
+  /** `requestId` identifies the run that could not be opened. It is null if an open run failed. */
   | { readonly type: 'failed'; readonly sentence: string; readonly opening: number | null };

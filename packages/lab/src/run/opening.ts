@@ -1,7 +1,7 @@
 /**
- * Finds the moment at which a new run opens: an election that is easy to follow. The very first one is noisy, because
- * several members often campaign at the same time. So the first leader is restarted, and the page opens when another
- * member's election timer fires.
+ * Finds the moment at which a new run opens: an election that is easy to follow. The very first election is noisy,
+ * because several members often campaign at the same time. So the first leader is restarted, and the page opens when
+ * another member's election timer fires.
  */
 import type { Change } from './changes.ts';
 import type { Plan } from './messages.ts';

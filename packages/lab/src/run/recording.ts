@@ -92,7 +92,9 @@ export interface Flight {
   readonly sentUs: number;
   /** When each copy arrives. Empty if the message is lost. */
   readonly arrivesUs: readonly number[];
-  /** When the message is lost, and how far it got: from 0 at the sender to 1 at the receiver. */
+  /**
+   * When the message is lost. `share` is the fraction of the link travelled: from 0 at the sender to 1 at the receiver.
+   */
   readonly lost: { readonly atUs: number; readonly share: number } | null;
   /**
    * The message's position when the user delayed, duplicated or dropped it. Until then it moves as originally
@@ -121,6 +123,7 @@ export type Link = readonly [from: number, to: number];
 /** A notable event, at which stepping through the run stops. */
 export interface Moment {
   readonly atUs: number;
+  /** `asks` is the start of a campaign, and `saved` is a commit. */
   readonly type: 'asks' | 'elected' | 'saved' | 'fault' | 'violation';
   /** The member concerned, or 0. */
   readonly member: number;

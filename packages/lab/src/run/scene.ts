@@ -125,8 +125,8 @@ function createReachLookup(running: readonly number[], cuts: readonly Link[]): (
 }
 
 /**
- * Whether this leader reaches a quorum that has not elected a newer one. `states` is indexed by member. Only a cluster
- * with an injected bug can have two disjoint quorums, and thus two such leaders.
+ * Whether this leader reaches a quorum that has not elected a newer leader. `states` is indexed by member. Only a
+ * cluster with an injected bug can have two disjoint quorums, and thus two such leaders.
  */
 export function leadsQuorum(states: readonly (MemberState | null)[], cuts: readonly Link[], leader: number): boolean {
   const leaderState = states[leader];

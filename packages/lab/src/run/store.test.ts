@@ -36,7 +36,7 @@ async function playUntil(
     run.tick(1 / 60);
     await settle();
   }
-  return expect.fail(`it does not come true within a minute: ${run.address('cluster')}`);
+  return expect.fail(`the predicate did not hold within a minute: ${run.address('cluster')}`);
 }
 
 const leader = ({ members }: Scene): number => members.find(({ hasQuorum }) => hasQuorum)?.id ?? 0;
@@ -218,7 +218,7 @@ test('when runs are opened in quick succession, the last one is shown', async ()
 
 test('a run that cannot be opened falls back to the default run, with a notice', async () => {
   const { run } = await openRun({ ...FAULT_FREE_SETUP, bug: 'unheard-of' });
-  expect(run.notice.value).toMatch(/^The page cannot switch on "unheard-of"/);
+  expect(run.notice.value).toMatch(/^The page cannot inject the bug "unheard-of"/);
   expect(currentScene(run).members).toHaveLength(5);
 });
 
@@ -231,7 +231,7 @@ test('a link that names a nonexistent replica falls back to the default run', as
   expect(currentScene(run).members).toHaveLength(5);
 });
 
-test('a trace is played, and its link contains it', async () => {
+test('a trace is replayed, and is embedded in the link', async () => {
   const text = readFileSync('test/traces/a-peer-that-started-anew.trace.json', 'utf8');
   const setup = await traceToSetup(text, null);
   const { run } = await openRun(setup);

@@ -49,8 +49,8 @@ export class RunStore {
   readonly #engine: Engine;
   readonly #plan = signal<Plan>({ setup: FIRST_SETUP, changes: [], first: null });
   /**
-   * Recordings grow in place, so that long runs need not be copied. The array is replaced whenever one has grown, to
-   * notify subscribers.
+   * Recordings grow in place, so that long runs need not be copied. The array is replaced whenever a recording has
+   * grown, to notify subscribers.
    */
   readonly #recordings = signal<readonly Recording[]>([]);
   readonly #atUs = signal(0);
@@ -131,7 +131,7 @@ export class RunStore {
     this.#target = { atUs: FIRST_OPENING.atUs, engine: '', shouldPlay: true };
   }
 
-  /** Opens a run at a moment. `engine` is the expected hash of the run there, or empty. */
+  /** Opens a run at a moment. `runHash` is the expected hash of the run at that moment, or empty. */
   open(plan: Plan, atUs: number | null, engine: string): void {
     batch(() => {
       this.#plan.value = plan;
@@ -278,7 +278,7 @@ export class RunStore {
     this.change({ type: 'cut', links });
   }
 
-  /** Asks the engine what the members have just done. The result appears in `explained`. */
+  /** Asks the engine what the members have just done. The result appears in `explanation`. */
   explain(): void {
     this.#engine.send({ type: 'explain', atUs: this.#atUs.peek() });
   }

@@ -20,7 +20,7 @@ export function SaveDialog({ run, view, reason, onClose }: SaveDialogProps): JSX
   const isBusy = useSignal(false);
   useEffect(() => {
     dialog.current?.showModal();
-    // Pauses, so that the moment that the user saw is the one saved.
+    // Pauses playback, so that the saved file shows the moment that the user saw.
     const isPlaying = run.isPlaying.peek();
     run.pause();
     return () => {

@@ -32,7 +32,7 @@ function replayInWorker(run: RunStore): Promise<OpenedFile> {
       if (data.type === 'opened') resolve(data.opened);
       if (data.type === 'failed') reject(new Error(data.sentence));
     };
-    worker.onerror = ({ message }) => reject(new Error(`The run cannot be told: ${message}`));
+    worker.onerror = ({ message }) => reject(new Error(`The run cannot be replayed: ${message}`));
     worker.postMessage(currentRun(run));
   }).finally(() => worker.terminate());
 }

@@ -14,7 +14,7 @@ export function githubPagesUrl(repository = ''): string | null {
   const [, owner, name] = /^([\w-]+)\/([\w.-]+)$/.exec(repository) ?? [];
   if (owner === undefined || name === undefined) {
     throw new Error(
-      `GITHUB_REPOSITORY is "${repository}", which names no repository. Set it to OWNER/NAME, or unset it.`,
+      `GITHUB_REPOSITORY is "${repository}", which is not a repository name. Set it to OWNER/NAME, or unset it.`,
     );
   }
   const host = `${owner.toLowerCase()}.github.io`;

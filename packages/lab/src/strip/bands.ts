@@ -3,7 +3,10 @@ import { latest, type Recording } from '../run/recording.ts';
 import { leadsQuorum } from '../run/scene.ts';
 
 export interface Band {
-  /** `none`: no leader. `asks`: an election is in progress. `leads`: a leader with a quorum; `alone`: one without. */
+  /**
+   * `none`: no leader. `asks`: an election is in progress. `leads`: a leader with a quorum. `alone`: a leader without a
+   * quorum.
+   */
   readonly type: 'none' | 'asks' | 'leads' | 'alone';
   /** The leader, or 0. */
   readonly member: number;

@@ -1,7 +1,7 @@
 /** Finds the next moment at which something visible happens. */
 import { countUntil, type Recording } from '../run/recording.ts';
 
-/** Returns the time of the next or previous visible event; with `isImportant`, of a notable one. */
+/** Returns the time of the next or previous visible event. With `isImportant`, only notable events count. */
 export function findNextStepUs(recording: Recording, atUs: number, direction: 1 | -1, isImportant: boolean): number {
   const candidates = isImportant ? importantTimes(recording) : visibleTimes(recording, atUs, direction);
   const times = [...new Set(candidates)].sort((a, b) => a - b);
@@ -16,7 +16,7 @@ function importantTimes({ moments, ending, endUs }: Recording): number[] {
   return ending === null ? times : [...times, endUs];
 }
 
-/** Returns the times near this one at which messages leave or arrive, or members change. */
+/** Returns the times near `atUs` at which messages leave or arrive, or member states change. */
 function visibleTimes(recording: Recording, atUs: number, direction: 1 | -1): number[] {
   const { events, flights, members } = recording;
   const sentCount = countUntil(flights, atUs, ({ sentUs }) => sentUs);

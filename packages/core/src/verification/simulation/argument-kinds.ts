@@ -18,9 +18,9 @@ export const PROTOCOL = objectWith(
 );
 export const WORKLOAD = objectWith('a workload, such as kv.registers()', 'begin', 'next');
 export const FAULT_SOURCE = objectWith('a fault, such as crash() or network.any()', 'plan');
-export const SPEC = objectWith('the field spec of a scenario', 'options', 'checks');
-export const TRACE = objectWith('a trace, as parseTrace() returns it', 'seed', 'script');
-export const REPORT = objectWith('a report, as scenario.run() returns it', 'violations', 'sometimes');
+export const SPEC = objectWith('the spec field of a scenario', 'options', 'checks');
+export const TRACE = objectWith('a trace, as returned by parseTrace()', 'seed', 'script');
+export const REPORT = objectWith('a report, as returned by scenario.run()', 'violations', 'sometimes');
 
 /** Checks the arguments of a function such as `raft(5, options)`. Throws `InvalidArgument`. */
 export function checkProtocolArguments(name: string, members: number, options: object): void {

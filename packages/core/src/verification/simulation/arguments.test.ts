@@ -78,13 +78,13 @@ describe('a partition', () => {
     return fiveMembers.hash;
   }
 
-  it('a partition with a single group cuts that group off from all other members', () => {
+  it('with a single group cuts that group off from all other members', () => {
     const hash = hashAfterCut((fiveMembers) => fiveMembers.partition([1, 2]));
     expect(hash).toBe(hashAfterCut((fiveMembers) => fiveMembers.partition([1, 2], [3, 4, 5])));
     expect(hash).not.toBe(hashAfterCut(() => {}));
   });
 
-  it('a partition into three groups leaves no majority', () => {
+  it('into three groups leaves no majority', () => {
     const fiveMembers = cluster(5);
     fiveMembers.run(seconds(1));
     expect(fiveMembers.leader()).not.toBe(0);
@@ -94,7 +94,7 @@ describe('a partition', () => {
   });
 
   it.each([1, 2, 3, 4, 5, 6])(
-    'a random partition has two sides, and only the larger has a leader (seed %i)',
+    'chosen at random has two sides, and only the larger has a leader (seed %i)',
     (seed) => {
       const fiveMembers = cluster(5, { seed });
       fiveMembers.run(seconds(1));

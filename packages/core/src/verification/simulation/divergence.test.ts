@@ -33,7 +33,7 @@ function findDivergenceLinearly(a: Timeline<never>, b: Timeline<never>): Step | 
   }
 }
 
-/** Returns a fake run in which event i has hash i. From event `from` on, the hashes differ. */
+/** Returns a fake run in which event i has hash i. From event `divergesAt` onwards, the hashes differ. */
 function fakeRun(length: number, from: number): Strand {
   const hashAt = (event: number): number => Math.min(event, length) + (Math.min(event, length) >= from ? 0.5 : 0);
   const step = (event: number): Step => ({
@@ -56,7 +56,7 @@ describe('finding the first divergence of two runs', () => {
     const [a, b] = [nondeterministicRaft(1_000).timeline(SEED), nondeterministicRaft(1_000).timeline(SEED)];
     for (const timeline of [a, b]) timeline.end();
     const divergence = firstDivergence(a, b);
-    if (divergence === null) throw new Error('these runs differ');
+    if (divergence === null) throw new Error('expected the runs to diverge');
     expect(divergence.event).toBeGreaterThan(10);
     expect(a.hashAt(divergence.event - 1)).toBe(b.hashAt(divergence.event - 1));
     expect(a.hashAt(divergence.event)).not.toBe(b.hashAt(divergence.event));

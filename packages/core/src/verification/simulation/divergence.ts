@@ -78,7 +78,7 @@ function describeDivergence(event: number, stepsA: readonly Step[], stepsB: read
   }
   const names = ['timeUs', 'sequence', 'member', 'kind', 'from', 'frameKind', 'draws', 'events'] as const;
   const differingFields = names.filter((name) => a[name] !== b[name]).map((name) => `${name} ${a[name]} or ${b[name]}`);
-  const difference = differingFields.length === 0 ? 'what was hashed before' : differingFields.join(', ');
+  const difference = differingFields.length === 0 ? 'previously hashed data' : differingFields.join(', ');
   const sentence = `at event ${event} they differ in ${difference}\n  one:   ${formatStep(a)}\n  other: ${formatStep(b)}`;
   return { event, a, b, sentence };
 }

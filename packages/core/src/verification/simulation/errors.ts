@@ -20,7 +20,7 @@ export class Violation extends Error {
   }
 }
 
-/** The name under which `simulate(body)` reports an error of the test body. Traces store it. */
+/** The invariant name under which `simulate(body)` reports an error thrown by the test body. Traces store this name. */
 export const TEST_BODY_RULE = 'The test';
 
 /**

@@ -113,7 +113,7 @@ export class SimulatedMember<Types extends ProtocolTypes> extends Archived {
   }
 
   control(command: Control): void {
-    assert(this.#process !== null, 'only a live member takes a command');
+    assert(this.#process !== null, 'only a live member can receive a command');
     this.#process.onControl(command);
     this.#runTurn(this.#process);
   }

@@ -13,8 +13,8 @@ export interface SourceLine {
 }
 
 /**
- * An action (`deed`) as a process reports it. The actions of a run have sequential IDs, in `number`. In fields that
- * refer to an action, -1 means none.
+ * A process's report of one action, which is in `deed`. `number` is the action's ID, assigned sequentially within the
+ * run. In fields that refer to another action, -1 means none.
  */
 export interface ActionReport {
   /** The member's display name in stories, such as `member 4 (redis)`. */

@@ -58,7 +58,7 @@ export type Activity =
 export interface Environment<Outcome> {
   readonly member: number;
   readonly members: readonly number[];
-  /** Identifies the member's data directory. A member whose disk was wiped gets a new one. */
+  /** Identifies the member's data directory. A member whose disk was wiped gets a new directory ID. */
   readonly directory: number;
   readonly world: World;
   /** The contents of the disk, for synchronous calls. */
@@ -136,8 +136,8 @@ export interface Protocol<Types extends ProtocolTypes> {
   readonly encodeRequest: (request: Types['request']) => Uint8Array;
   readonly answerOf: (outcome: Types['outcome']) => Answer;
   /**
-   * Returns what a member receives when a bit of a frame has flipped, or null when the corruption is detected and the
-   * frame dropped. Default: what the checksum of the real transport does.
+   * Returns the frame that a member receives after a bit flip, or null if the corruption is detected and the frame is
+   * dropped. By default, the real transport's checksum decides.
    */
   readonly damage?: (frame: Uint8Array, word: number) => Uint8Array | null;
   /**
@@ -154,11 +154,11 @@ export interface Protocol<Types extends ProtocolTypes> {
   }[];
   /** Names of the rules that the protocol reports itself, through `violated`. */
   readonly reports?: readonly string[];
-  /** Returns what a check sees of a member at the end of a run. Default: its status. */
+  /** Returns the member's state as it is passed to checks at the end of a run. Default: the member's status. */
   readonly finalState?: (status: Types['status']) => unknown;
   /**
-   * Whether every member eventually responds to every request in the absence of faults. Runs then check that. Default:
-   * no.
+   * Whether every member eventually responds to every request in the absence of faults. If true, each run checks this
+   * guarantee. Default: false.
    */
   readonly answersAll?: boolean;
   /**
@@ -181,7 +181,10 @@ export interface RunContext {
   readonly violated: (rule: string, sentence: string, details?: ViolationDetails) => void;
 }
 
-/** The facts of a violation as fields, so that programs need not parse its message. Each rule sets those that apply. */
+/**
+ * The facts of a violation as fields, so that programs need not parse its message. Each rule sets only the relevant
+ * fields.
+ */
 export interface ViolationDetails {
   /** The members that violate the rule. */
   readonly members?: readonly number[];
@@ -211,7 +214,7 @@ export interface ProtocolRun<Types extends ProtocolTypes> {
   suffices?(running: readonly Types['status'][]): string | null;
   /** Whether the invariants still hold if this member's log loses its durable tail; default: yes. */
   mayLoseEnd?(member: number): boolean;
-  /** `power` says whether the machine is lost. Otherwise only the process has died. */
+  /** Called when a member has crashed. `power` is true for a power loss, and false if only the process has died. */
   onCrashed(member: number, power?: boolean): void;
   /** Called with a frame that reaches a member which is down. Default: the frame is lost. */
   onUnreceived?(member: number, from: number, frame: Uint8Array): void;

@@ -460,8 +460,8 @@ export class Simulation<Types extends ProtocolTypes> {
   }
 
   /**
-   * Removes the last bytes of a file on a member that is down, although they were synced. The member may then refuse to
-   * start.
+   * Removes the last bytes of a file, even if they were synced. The member must be down, and may refuse to start
+   * afterwards.
    */
   truncate(id: number, file: string, bytes: number): void {
     if (this.member(id).alive || !this.member(id).truncate(file, bytes)) return;

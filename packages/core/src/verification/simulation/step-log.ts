@@ -1,6 +1,6 @@
 /**
- * Stores every hashed step of a run in 48 bytes, so that any moment of a long run can be described and compared without
- * rerunning it.
+ * Stores each hashed step of a run as a 48-byte record, so that any point in a long run can be described and compared
+ * without a rerun.
  */
 import { assert, defined } from '../../base/assert.ts';
 import { EVENT_KINDS, type QueuedEvent, type WorldEvent } from './world/event-queue.ts';
@@ -122,7 +122,7 @@ export class StepLog {
   }
 
   #value(index: number, column: number): number {
-    assert(index < this.#length, 'only what was logged is read');
+    assert(index < this.#length, 'the index is within the log');
     return this.#values[index * COLUMNS + column] as number;
   }
 }

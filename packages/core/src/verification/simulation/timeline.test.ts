@@ -21,7 +21,7 @@ import { hashOf } from './world/rolling-hash.ts';
 
 type Ping = { readonly type: 'ping'; readonly round: number };
 
-/** Members that count pings. With `leak`, their behaviour depends on a counter that checkpoints do not save. */
+/** A scenario whose members count pings. With `usesUnsavedState`, they depend on a counter that checkpoints omit. */
 function pings(leak = false): Scenario<ParticipantTypes> {
   class Member implements Participant<Ping> {
     state = { round: 0 };
@@ -147,7 +147,7 @@ describe('a timeline', () => {
 
   it('replays a trace and can seek backward in it', () => {
     const recorded = generalRaft().record(6);
-    if (recorded.trace === null) throw new Error('a recorded run has a trace');
+    if (recorded.trace === null) throw new Error('expected the recorded run to have a trace');
     const timeline = generalRaft().timeline(6, { trace: recorded.trace });
     timeline.end();
     timeline.seek(2_500);

@@ -1,5 +1,5 @@
 /**
- * A run in which one can go back and forth. It goes forward by running. It goes back by loading the nearest checkpoint
+ * A run that can seek in both directions. It goes forward by running. It goes back by loading the nearest checkpoint
  * into a new run and stepping on. Events are counted as in `Simulation.events`.
  *
  *   0 ──────■────────■────────■──► event      ■ checkpoint      ◆ a change: the run was altered here
@@ -123,7 +123,7 @@ export class Timeline<Types extends ProtocolTypes> implements Strand {
     if (this.#run.over) {
       throw new PolderError(
         'RunIsOver',
-        'nothing comes after the end of a run: seek an earlier event, and change that',
+        'cannot change a run that has ended: seek to an earlier event first',
       );
     }
     alter(this.#run);
@@ -174,7 +174,7 @@ export class Timeline<Types extends ProtocolTypes> implements Strand {
 
   #findCheckpoint(event: number): Checkpoint {
     const latest = this.#checkpoints.findLast((checkpoint) => checkpoint.event <= event);
-    const nearest = defined(latest, 'the beginning is a checkpoint');
+    const nearest = defined(latest, 'the initial state has a checkpoint');
     const near = this.#recentCheckpoint;
     return near !== null && near.event <= event && near.event > nearest.event ? near : nearest;
   }
@@ -191,7 +191,7 @@ export class Timeline<Types extends ProtocolTypes> implements Strand {
     this.#run.judging = this.#steps === this.#log.length;
     const continues = this.#run.step();
     this.#isAtEvent = this.event !== event;
-    const last = defined(this.#checkpoints.at(-1), 'the beginning is a checkpoint');
+    const last = defined(this.#checkpoints.at(-1), 'the initial state has a checkpoint');
     if (this.#isAtEvent && this.event > last.event && this.event % this.#spacing === 0) {
       this.#checkpoints.push(this.#takeCheckpoint(false));
       this.#thinCheckpoints();

@@ -87,6 +87,7 @@ async function watchRun() {
   run.begin(FIRST_SETUP);
   await settle();
   const scene = (): Scene => withWaitingWrites(run.scene.value ?? expect.fail('nothing is shown'), run.recording);
+  // Returns the current caption as plain text.
   const told = (): string => text([...buildCaption(scene()).main, ' ', ...buildCaption(scene()).more]);
   /** Plays until the caption matches, and returns the playback time in seconds. */
   const until = async (sentence: RegExp): Promise<number> => {
@@ -111,7 +112,7 @@ test('playback pauses while the user reads who has won the election', async () =
   await until(/^B leads/);
 });
 
-test('captions follow a partition: the majority commits, and the minority does after healing', async () => {
+test('captions follow a partition: majority writes commit, and minority writes wait for healing', async () => {
   const { run, settle, scene, told, until } = await watchRun();
   const press = async (key: string): Promise<void> => {
     const action = listActions(

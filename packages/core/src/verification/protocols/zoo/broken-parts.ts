@@ -32,7 +32,7 @@ export function createWrappers<Message extends { readonly type: string }>() {
     self: SabotagedMember,
   ) => readonly ReplicaEvent<Message>[];
 
-  /** Transforms each effect of the replica. `change` returns null to drop an effect. */
+  /** Transforms each effect of the replica. `change` returns null to drop the effect. */
   const effects =
     (change: (effect: Effect<Message>) => Effect<Message> | null): Parts['outbox'] =>
     (outbox) => ({

@@ -16,14 +16,15 @@ export interface Bug {
    */
   readonly id: string;
   /**
-   * The rules in zoo/README.md that the bug violates. If none covers it, this is empty and `source` states the rule.
+   * The rules in zoo/README.md that the bug violates. If no rule there applies, the list is empty and `source` states
+   * the rule.
    */
   readonly pitfalls: readonly string[];
   /** What the broken code does, in one sentence. */
   readonly breaks: string;
   /** Where the rule or the bug is described, if possible in the protocol's paper. */
   readonly source: string;
-  /** How the bug is caught. `general` means by the protocol's default scenario of random faults. */
+  /** How the bug is caught. A `general` bug is caught by the protocol's default random-fault scenario. */
   readonly caughtBy:
     | {
         readonly type: 'general';
@@ -75,8 +76,8 @@ export interface BugDefinition<Change, BuggyConfig, Types extends ProtocolTypes>
   /** What the bug changes in every member. */
   readonly change: Change;
   /**
-   * For a bug that random faults seldom expose: the reason, and the schedule or scenario that does. A schedule throws a
-   * `Violation`.
+   * Set for a bug that random faults seldom expose. Gives the reason, and a schedule or scenario that exposes the bug.
+   * A schedule reports the bug by throwing a `Violation`.
    */
   readonly needs?: { readonly why: string } & (
     | { readonly schedule: (buggyConfig: BuggyConfig, seed: number, recording?: Recording) => void }

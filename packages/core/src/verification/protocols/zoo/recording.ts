@@ -1,6 +1,6 @@
 /**
- * Records a hand-written event sequence (a schedule) as the steps of a story, the report of a failed run, so that its
- * failure is reported like that of a random run.
+ * Records a schedule (a hand-written event sequence) as a story (a failure report), so that a failing schedule is
+ * reported in the same way as a failing random run.
  */
 
 import type { Json } from '../../simulation/protocol.ts';

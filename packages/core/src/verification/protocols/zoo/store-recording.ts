@@ -98,7 +98,7 @@ class ScheduleClients {
     return this.#members[process] ?? 0;
   }
 
-  /** `id` is 0 if the member is down. */
+  /** Records the invocation of a request. `id` is 0 if the member is down. */
   onAsked(id: number, member: number, request: StoreRequest): void {
     const busyClients = new Set([...this.#inFlight.values()].map(({ process }) => process));
     let process = 0;

@@ -4,7 +4,7 @@
  */
 import { FAULTS, type Fault } from './fault.ts';
 
-/** Limits of the damage that faults may do in one run. */
+/** Limits on the damage that faults may do in one run. */
 export interface FaultBudget {
   /** Maximum number of members whose disks may be damaged in a run. */
   readonly damagedMembers: number;

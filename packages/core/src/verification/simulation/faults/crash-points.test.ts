@@ -12,7 +12,10 @@ const MS = 1_000;
 
 type Message = { readonly type: 'often' } | { readonly type: 'rarely' };
 
-/** Members that store and send on each operation. Member 3 occasionally sends a rare message. Leadership alternates. */
+/**
+ * Returns a scenario whose members store values and broadcast on each operation. Member 3 occasionally sends a rare
+ * message. Each member alternates between leading and following.
+ */
 function busyScenario(...faults: readonly FaultSource[]): Scenario<ParticipantTypes> {
   const create = (self: Self<Message>): Participant<Message> & { readonly state: { asked: number } } => ({
     state: { asked: 0 },
@@ -88,7 +91,7 @@ describe('a fault that waits for a crash point', () => {
     expect(earlyCrashes).toBeGreaterThan(10);
   });
 
-  it('hits rare messages as well as frequent ones', () => {
+  it('is triggered by rare messages as well as frequent ones', () => {
     let rareHitCount = 0;
     for (let seed = 1; seed <= 20; seed++) {
       const run = new Run(busyScenario(crash()).spec, seed, {
@@ -122,7 +125,7 @@ describe('crashes and blackouts of participants', () => {
     for (let seed = 1; seed <= 5; seed++) {
       const crashScenario = busyScenario(crash(), blackout());
       const { trace, hashes, hash } = crashScenario.record(seed);
-      if (trace === null) throw new Error('a recorded run has a trace');
+      if (trace === null) throw new Error('expected the recorded run to have a trace');
       expect(crashScenario.replay(trace).hashes, `seed ${seed}`).toEqual(hashes);
       const [first, second] = [new Run(crashScenario.spec, seed), new Run(crashScenario.spec, seed)];
       for (let i = 0; i < 700 * seed; i++) first.step();

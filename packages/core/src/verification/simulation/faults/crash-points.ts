@@ -22,6 +22,7 @@ interface PendingPlan {
 interface MemberSnapshot {
   /** Number of the member's crashes, or -1 while it is down. */
   readonly incarnation: number;
+  /** Nonzero while some of the member's writes are not durable yet. */
   readonly unsaved: number;
   readonly leads: boolean;
 }

@@ -4,11 +4,12 @@ import type { DiskOperation } from '../../../world/world.ts';
 import { type Draw, type FaultSource, pickRandom, planImmediately, type Scene, source } from './source.ts';
 
 /**
- * Bit rot affects only files of at least this size, and only their first quarter, because a member can distinguish it
- * from a torn write only if intact records follow.
+ * Bit rot affects only files of at least this size, and only their first quarter, because a member can distinguish bit
+ * rot from a torn write only if intact records follow.
  */
 const ROT_MIN_BYTES = 8_192;
 const STORE_PREFIX = 'store-';
+/** While one disk is stalled, a second stall is allowed with a probability of 1 in N. */
 const OVERLAP_ONE_IN = 16;
 
 /** Fault sources that damage, fill or slow down disks. */
@@ -53,8 +54,8 @@ export const disk = {
   },
 
   /**
-   * A disk hangs for a while: the process runs, but no disk operation completes. In half of the cases it is the
-   * leader's disk. In a third of the cases only the file of Polder's store hangs, if there is one.
+   * A disk hangs for a while: the process runs, but no disk operation completes. Half of the stalls target the leader's
+   * disk. A third affect only the file of Polder's store, if the member has that file.
    */
   stall(): FaultSource {
     return source('disk stall', 1, (scene, draw) => {
@@ -103,9 +104,9 @@ export const disk = {
   },
 
   /**
-   * A member loses power, and its newest log segment loses its last bytes although they were synced. The member may
-   * have acknowledged them, and quorums may depend on that. Use this only with `Scenario.afterwards`, when the other
-   * members have all data.
+   * A member loses power, and its newest log segment loses its last bytes even though they were synced. The member may
+   * have acknowledged those bytes as part of a quorum. Use this fault only with `Scenario.afterwards`, when the other
+   * members have all the data.
    */
   truncated(): FaultSource {
     return source('lost end', 1, (scene, draw) => {

@@ -45,7 +45,7 @@ interface FaultDefinition<Payload> {
   readonly costs: 'nothing' | 'damage';
   /** The category under which diagrams show the fault. */
   readonly kind: FaultKind;
-  /** The kind of fault that ends this one. Default: none, it is instantaneous. */
+  /** The kind of fault that ends this one. Absent if the fault is instantaneous. */
   readonly until?: string;
   /** Other kinds of faults that this one ends, on all members. */
   readonly ends?: readonly string[];
@@ -122,9 +122,9 @@ function isLinks(given: unknown): given is readonly (readonly [number, number])[
 
 /** The definition of each kind of fault. */
 export const FAULTS = {
-  /** Links that were cut before stay cut. `shape` is only a label. */
+  /** Cuts the given links. Links that are already cut stay cut. `shape` is only a label. */
   partition: defineFault(
-    { shape: name<Shape>('the shape, for readers', 'one-way'), links },
+    { shape: name<Shape>('a label for the shape', 'one-way'), links },
     {
       strains: 'that members can reach one another',
       costs: 'nothing',
@@ -152,7 +152,7 @@ export const FAULTS = {
   weather: defineFault(
     { weather },
     {
-      strains: 'that frames arrive, soon, once, in order and unaltered',
+      strains: 'that frames arrive promptly, exactly once, in order and intact',
       costs: 'nothing',
       kind: 'network',
       until: 'weather',
@@ -168,7 +168,7 @@ export const FAULTS = {
   crash: defineFault(
     { member, power: { ...flag, default: false } },
     {
-      strains: 'that a process lives on, and that what it wrote reached the disk',
+      strains: 'that a process keeps running, and that its writes have reached the disk',
       costs: 'nothing',
       kind: 'down',
       until: 'restart',
@@ -178,18 +178,18 @@ export const FAULTS = {
   ),
   /**
    * Arms a `crash` inside a synchronous SQLite call. Each write, sync and delete is a step, and so is the return from
-   * the call. The crash happens just before the step with this number, in the next event that has that many steps. So
-   * it still hits the same statement when shrinking removes other operations.
+   * the call. The crash happens just before step number `step`, in the next event that has that many steps. This way,
+   * the crash still hits the same statement when shrinking removes other operations.
    */
   crashInCall: defineFault(
     { member, step: integer(1, 1_000_000), power: { ...flag, default: false } },
     {
-      strains: 'that a call which has begun also ends',
+      strains: 'that a call runs to completion',
       costs: 'nothing',
       kind: 'other',
       happens: (simulation, fault) => simulation.member(fault.member).world.files.interruptAt(fault.step, fault.power),
       sentence: ({ member: id, step, power }) =>
-        `member ${id} will ${power ? 'lose power' : 'be killed'} before step ${step} of the calls of SQLite in one event`,
+        `member ${id} will ${power ? 'lose power' : 'be killed'} before step ${step} of the SQLite calls in one event`,
     },
   ),
   restart: defineFault(
@@ -222,7 +222,7 @@ export const FAULTS = {
   restartAll: defineFault(
     { how },
     {
-      strains: 'that somebody runs who knows what was committed',
+      strains: 'that some running member knows what was committed',
       costs: 'nothing',
       kind: 'other',
       ends: ['restart', 'resume'],
@@ -231,8 +231,8 @@ export const FAULTS = {
     },
   ),
   /**
-   * A member joins with an empty disk. In a simulation, each such fault advances it by one of three steps: its slot is
-   * reserved, it claims the slot, and it becomes a voter.
+   * A member joins with an empty disk. In a simulation, joining takes three of these faults: the first reserves a slot,
+   * the second lets the member claim the slot, and the third makes the member a voter.
    */
   join: defineFault(
     {},
@@ -264,7 +264,7 @@ export const FAULTS = {
   pause: defineFault(
     { member },
     {
-      strains: 'that a process which lives also runs',
+      strains: 'that a live process makes progress',
       costs: 'nothing',
       kind: 'paused',
       until: 'resume',
@@ -286,7 +286,7 @@ export const FAULTS = {
   clock: defineFault(
     { member, driftPpm: integer(-100_000, 100_000, 0), stepMs: integer(-MAX_DURATION_MS, MAX_DURATION_MS, 0) },
     {
-      strains: 'that clocks run at one pace and show one time',
+      strains: 'that clocks run at the same rate and agree on the time',
       costs: 'nothing',
       kind: 'clock',
       until: 'clock',
@@ -308,7 +308,7 @@ export const FAULTS = {
       code: name<string>('a code such as EIO'),
     },
     {
-      strains: 'that a disk does what it is asked to',
+      strains: 'that disk operations succeed',
       costs: 'damage',
       kind: 'disk',
       happens: (simulation, fault) => {
@@ -321,7 +321,7 @@ export const FAULTS = {
   diskFull: defineFault(
     { member, full: { ...flag, default: true } },
     {
-      strains: 'that there is room on the disk',
+      strains: 'that the disk has free space',
       costs: 'damage',
       kind: 'disk',
       until: 'diskFull',
@@ -336,7 +336,7 @@ export const FAULTS = {
   diskSlow: defineFault(
     { member, times: integer(1, 10_000) },
     {
-      strains: 'that a disk answers soon',
+      strains: 'that a disk responds promptly',
       costs: 'nothing',
       kind: 'disk',
       until: 'diskSlow',
@@ -347,9 +347,9 @@ export const FAULTS = {
   ),
   /** Operations on the files whose names begin with `prefix` do not complete until the stall ends. */
   diskStall: defineFault(
-    { member, stalled: { ...flag, default: true }, prefix: name<string>('the beginning of the names of files', '') },
+    { member, stalled: { ...flag, default: true }, prefix: name<string>('a file name prefix', '') },
     {
-      strains: 'that a disk answers at all',
+      strains: 'that a disk responds at all',
       costs: 'nothing',
       kind: 'disk',
       until: 'diskStall',
@@ -419,7 +419,7 @@ export const FAULTS = {
   control: defineFault(
     { member, command },
     {
-      strains: 'nothing: an operator at work',
+      strains: 'nothing: it is an operator command',
       costs: 'nothing',
       kind: 'other',
       happens: (simulation, fault) => simulation.control(fault.member, fault.command),

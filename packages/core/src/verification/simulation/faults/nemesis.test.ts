@@ -61,7 +61,7 @@ describe('the fault budget', () => {
     expect(budgetFor(3).driftPpm).toBe(500);
   });
 
-  it('the budget is used but never exceeded, whatever the seed', () => {
+  it('is used but never exceeded, whatever the seed', () => {
     let maxDamaged = 0;
     fc.assert(
       fc.property(fc.integer({ min: 1, max: 7 }), fc.nat(100_000), (members, seed) => {

@@ -61,7 +61,7 @@ export class Nemesis<Types extends ProtocolTypes> extends Archived implements Ac
     this.#options = options;
     this.#owner = simulation.attach(this);
     this.#draw = (bound) => {
-      assert(bound >= 1, 'there is something to choose from');
+      assert(bound >= 1, 'the bound of a random choice must be at least 1');
       return simulation.decisions.below(CONCERN.nemesis, 0, Math.floor(bound));
     };
     // `aims`: by default, crashes wait for a critical moment, such as an unsynced write.

@@ -23,7 +23,7 @@ function plan(shape: Shape | 'flapping', members: number, seed: number, leader =
 /** Returns the links that the partition cuts, as "from>to". */
 function getCutLinks(shape: Shape, members: number, seed: number, leader = 0): Set<string> {
   const [step] = plan(shape, members, seed, leader);
-  if (step?.act.type !== 'partition') throw new Error('a partition cuts');
+  if (step?.act.type !== 'partition') throw new Error('expected the first step to be a partition');
   expect(step.act.shape).toBe(shape);
   const { links } = step.act;
   expect(links.every(([from, to]) => from !== to && from >= 1 && to >= 1 && from <= members && to <= members)).toBe(

@@ -31,11 +31,11 @@ export function randomSplit(ids: readonly number[], draw: Draw): [number[], numb
 }
 
 /**
- * Cuts links between members. Without a shape, each incident has a random one.
+ * Cuts links between members. If `shape` is omitted, each incident picks a random shape.
  *
  * - `split`: two groups cannot reach each other;
- * - `isolate`: the leader is alone, or a random member if there is no leader;
- * - `one-way`: one member's messages do not reach another member, or any other;
+ * - `isolate`: the leader (or a random member, if there is no leader) is cut off;
+ * - `one-way`: one member's messages to one peer, or to all peers, are dropped;
  * - `bridge`: two groups are connected by one member that reaches both;
  * - `ring`: each member reaches only its two neighbours;
  * - `flapping`: a random one of these partitions comes and goes.

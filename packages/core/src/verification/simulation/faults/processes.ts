@@ -67,8 +67,8 @@ export function crash(options: { readonly loseUnsynced?: boolean; readonly aimed
  */
 function crashInCall(member: number, power: boolean, scene: Scene, draw: Draw): PlannedStep[] {
   const { latest = 1, most = 1 } = scene.steps?.(member) ?? {};
-  // `step` is a crash point within an event. Events with many crash points, such as a checkpoint, are rare. So usually
-  // stay within the latest event's count; otherwise the crash might never happen.
+  // `step` is a crash point within an event. Events with many crash points, such as a checkpoint, are rare, so `step`
+  // is usually capped at the number of crash points in the latest event. Otherwise the crash might never happen.
   const interrupt = (): Act => ({ type: 'crashInCall', member, step: 1 + draw(draw(4) === 0 ? most : latest), power });
   const afterUs = 1 + draw(scene.paceUs);
   const laterActs: Act[] = [{ type: 'restart', member }, ...(draw(4) === 0 ? [interrupt()] : [])];
@@ -100,8 +100,8 @@ export function restartAll(): FaultSource {
 }
 
 /**
- * Members are replaced one at a time, as in a deployment: SIGTERM, a grace period, and a new process. A member that
- * still runs after `graceMs` is killed. Default: ten times `paceUs`.
+ * Members are replaced one at a time, as in a deployment: SIGTERM, a grace period, and a new process. A member that is
+ * still running after `graceMs` (default: ten times `paceUs`) is killed.
  */
 export function rollingRestart(options: { readonly graceMs?: number } = {}): FaultSource {
   checkArgument(fields({ graceMs: ANYTHING }), options, 'options', 'rollingRestart({ graceMs: 1000 })');
@@ -110,7 +110,7 @@ export function rollingRestart(options: { readonly graceMs?: number } = {}): Fau
     const expected = FAULTS.terminate.fields.graceMs.text;
     throw new PolderError(
       'InvalidArgument',
-      `\`graceMs\` of \`rollingRestart\` is ${configuredGraceMs}: give ${expected}`,
+      `\`graceMs\` of \`rollingRestart\` is ${configuredGraceMs}, but must be ${expected}`,
     );
   }
   return source('rolling restart', 2, (scene, draw) => {
@@ -193,8 +193,8 @@ export function rumour(): FaultSource {
 }
 
 /**
- * An operator sends a command to the leader. `command` is called with a random other member, which may lag, be
- * partitioned or be down.
+ * An operator sends a command to the leader. `command` is called with a random non-leader, which may be lagging,
+ * partitioned or down.
  */
 export function operator(name: string, command: (to: number) => Control): FaultSource {
   const usage = "operator('transfer', (to) => ({ type: 'transferLeadership', to }))";

@@ -33,7 +33,7 @@ export interface PlannedStep {
   readonly source?: string;
 }
 
-/** A fault, or an instruction that resolves to one when it is due, because it depends on the cluster's state. */
+/** A fault, or an instruction that depends on the cluster's state and is resolved to a fault when it is due. */
 export type Act =
   | Fault
   | { readonly type: 'crashLeader' }

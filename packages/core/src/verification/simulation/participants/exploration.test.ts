@@ -31,7 +31,7 @@ function explore(
     create,
     always: [{ name: 'Luck', holds }],
   });
-  if (protocol.explore === undefined) throw new Error('participants can be explored');
+  if (protocol.explore === undefined) throw new Error('expected participants to support exploration');
   return protocol.explore(bounds);
 }
 

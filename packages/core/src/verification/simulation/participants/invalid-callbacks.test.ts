@@ -15,8 +15,8 @@ const cycle: { next: unknown } = { next: null };
 cycle.next = cycle;
 
 /**
- * Returns a scenario whose members call `handleOperation` for each operation. Its clients write what `value`
- * returns.
+ * Returns a scenario whose members call `handleOperation` for each operation. Its clients write values from
+ * `createValue`.
  */
 function scenarioWith(
   handleOperation: (recorder: Recorder, self: Self<Told>, id: number) => unknown,
@@ -78,7 +78,7 @@ describe('a participant’s state, messages, stored values and responses', () =>
     expect(() => inState.run({ seeds: 1 })).toThrow(/^state\.next\.next.*: a cycle\. Member \d keeps it/);
   });
 
-  it('objects may have no prototype, or one from another realm', () => {
+  it('objects may have a null prototype, or a prototype from another realm', () => {
     const foreign = Object.assign(Object.create(Object.create(null)), { a: [1, 'b', null, { c: true }] });
     const validScenario = scenarioWith((recorder, self, id) => {
       Object.assign(recorder.state, { foreign, bare: Object.assign(Object.create(null), { a: 1 }) });

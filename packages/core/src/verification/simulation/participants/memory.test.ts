@@ -15,6 +15,7 @@ type Message =
 interface State {
   term: number;
   votedFor: number;
+  /** The last ticket number issued. */
   taken: number;
   /** Votes that are being stored. */
   votes: { readonly to: number; readonly term: number }[];
@@ -111,7 +112,7 @@ describe('a member that has crashed', () => {
     expect(report.violations.filter(({ rule }) => rule === 'Memory')).toEqual([]);
   });
 
-  it('a run that resumes from a checkpoint reports the same violation', () => {
+  it('causes the same violation in a run that resumes from a checkpoint', () => {
     const { spec } = createVoterScenario('votes early', remembersVotes);
     const seed = findMemoryViolations(createVoterScenario('votes early', remembersVotes), 10)[0]?.seed ?? 0;
     const uninterruptedRun = new Run(spec, seed).play();

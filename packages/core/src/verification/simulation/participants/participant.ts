@@ -47,7 +47,7 @@ export interface Self<M extends Message> {
   /** Responds that the operation succeeded, with its result. */
   ok(id: number, value: Json): void;
   /**
-   * Responds that the operation definitely did not happen. If `ask` is the ID of another member, the client is
+   * Responds that the operation definitely did not happen. If `redirectTo` is the ID of another member, the client is
    * redirected to that member. 0 means no redirect.
    */
   fail(id: number, reason: Json, ask?: number): void;
@@ -61,7 +61,7 @@ export interface Self<M extends Message> {
   wallMs(): number;
 }
 
-/** The states of all members, ordered by ID, with null for those that are down. Invariants read them. */
+/** The input of invariants: the states of all members, ordered by ID, with null for members that are down. */
 export type States<State> = readonly (State | null)[];
 
 /** An invariant over the states of all members. */

@@ -38,8 +38,8 @@ interface WorldState {
 }
 
 /**
- * `draws` are the random values that the participant gets in this step, in order. A delivery with `keeps` leaves the
- * message in flight, which duplicates it.
+ * `draws` are the random values that the participant gets in this step, in order. A delivery with `isDuplicated` leaves
+ * a copy of the message in flight.
  */
 type Action = { readonly draws: readonly number[] } & (
   | { readonly type: 'deliver'; readonly envelope: string; readonly keeps: boolean }
@@ -49,10 +49,7 @@ type Action = { readonly draws: readonly number[] } & (
   | { readonly type: 'crash' | 'start'; readonly member: number }
 );
 
-/**
- * A random choice with more possible values than this is first tried with this many samples, to see whether it affects
- * only a timer.
- */
+/** Number of values sampled first from a larger random range, to see whether the choice affects only a timer. */
 const SAMPLES = 16;
 /** For a random choice with more possible values than this, only the samples are tried. */
 const MAX_VALUES = 1_000;
@@ -178,7 +175,7 @@ class ParticipantsModel<M extends Message, State> implements Model<WorldState, A
     const samples = descending(SAMPLES).map((i) => Math.floor((i * (bound - 1)) / (SAMPLES - 1)));
     if (this.#onlySetsTimers(world, action, samples)) return [0];
     if (bound <= MAX_VALUES) return descending(bound);
-    this.leftOut.add(`draw(${bound}): ${SAMPLES} of its values were tried, because it decides more than a timer`);
+    this.leftOut.add(`draw(${bound}): ${SAMPLES} of its values were tried, because it affects more than timer delays`);
     return samples;
   }
 
@@ -216,12 +213,12 @@ class ParticipantsModel<M extends Message, State> implements Model<WorldState, A
       case 'stored': {
         const { member } = action;
         const { stored, storing } = getMember(world, member);
-        const [name, value] = defined(storing[0], 'something is under way to the disk');
+        const [name, value] = defined(storing[0], 'a disk write is pending');
         const durable = withMember(world, member, { stored: { ...stored, [name]: value }, storing: storing.slice(1) });
         return step(durable, member, (participant) => participant.onStored?.(name));
       }
       case 'ask': {
-        const operation: Intent = defined(this.#bounds.operations?.[world.asked], 'a client has something to ask');
+        const operation: Intent = defined(this.#bounds.operations?.[world.asked], 'a client operation remains');
         const asked = { ...world, asked: world.asked + 1 };
         return step(asked, action.member, (participant) => participant.onOperation(asked.asked, operation));
       }

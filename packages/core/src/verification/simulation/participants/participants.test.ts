@@ -168,7 +168,7 @@ describe('a participant', () => {
     expect(world.state(1)).toEqual({ heard: [], found: null });
   });
 
-  it('a participant receives requests only while alive, and a crash leaves their outcome unknown', () => {
+  it('receives requests only while alive, and a crash leaves their outcome unknown', () => {
     const world = startWorld();
     const open = world.ask(1, 'stay');
     world.simulation.run(MS);
@@ -178,7 +178,7 @@ describe('a participant', () => {
     expect(world.ask(1, 'time')).toBe(0);
   });
 
-  it('a participant stops without retrying when its disk fails', () => {
+  it('stops without retrying when its disk fails', () => {
     const world = new RecorderWorld(1, 1, { mayStop: true });
     world.simulation.run(10 * MS);
     applyFault(world.simulation, { type: 'diskError', member: 1, operation: 'sync', code: 'EIO' });
@@ -197,7 +197,7 @@ describe('a participant', () => {
     expect(() => simulation.network.send(0, 1, 1, new Uint8Array([0]))).toThrow('does not send to itself');
   });
 
-  it('a participant restored from a snapshot keeps its pending writes and timers', () => {
+  it('restored from a snapshot keeps its pending writes and timers', () => {
     const world = startWorld(3, 2);
     world.ask(1, 'timer', ['a', 5 * MS]);
     world.ask(1, 'store', ['x', 1]);

@@ -192,7 +192,7 @@ export class ParticipantProcess<M extends Message, State> extends Archived imple
    */
   #copyResponseValue(value: Json | undefined): Json {
     if (value === undefined || value === null) return null;
-    requirePlainJson(value, 'answer', `Member ${this.#environment.member} gives`);
+    requirePlainJson(value, 'answer', `Member ${this.#environment.member} returns`);
     return deepCopy(value);
   }
 

@@ -100,7 +100,7 @@ function newRun<M extends Message, State>(
     counts: () => ({}),
     settled: (members) => (options.settled === undefined ? null : options.settled(toStates(options.members, members))),
     stateOf: (process: Process<ParticipantStatus>) => {
-      assert(process instanceof ParticipantProcess, 'a process of this run');
+      assert(process instanceof ParticipantProcess, 'the process belongs to this run');
       return process.stateBytes();
     },
     sweep: () => {

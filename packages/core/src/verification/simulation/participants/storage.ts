@@ -52,7 +52,7 @@ export class Storage extends Archived {
   }
 
   store(name: string, value: Json): void {
-    assert(this.#phase === 'open', 'values are stored after the start');
+    assert(this.#phase === 'open', 'values can be stored only after onStart');
     this.#submit({ type: 'append', file: FILE, bytes: encodeRecord(name, value) }, null);
     if (!this.#fileExists) this.#submit({ type: 'syncDirectory' }, null);
     this.#fileExists = true;

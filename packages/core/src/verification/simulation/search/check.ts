@@ -111,7 +111,7 @@ export function conserved(total: number): Check {
       if (sum === total) continue;
       return { result: 'invalid', sentence: `Process ${process} read ${balances.join(' + ')} = ${sum}, not ${total}.` };
     }
-    return reads > 0 ? VALID : { result: 'unknown', sentence: 'nobody has read the accounts' };
+    return reads > 0 ? VALID : { result: 'unknown', sentence: 'no client read the accounts' };
   });
 }
 

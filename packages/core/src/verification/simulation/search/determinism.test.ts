@@ -43,7 +43,7 @@ describe('a simulated run', () => {
     for (let seed = 1; seed <= 5; seed++) {
       const recorded = generalRaft().record(seed);
       const { trace } = recorded;
-      if (trace === null) throw new Error('a recorded run has a trace');
+      if (trace === null) throw new Error('expected the recorded run to have a trace');
       const replayed = generalRaft().replay(parseTrace(formatTrace(trace)));
       expect(replayed.hashes, `seed ${seed}`).toEqual(recorded.hashes);
       expect(replayed.hash, `seed ${seed}`).toBe(recorded.hash);

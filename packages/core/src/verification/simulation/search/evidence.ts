@@ -1,6 +1,6 @@
 /**
- * Measures how much confidence a passing campaign (one scenario run with many seeds) gives. It gives none if nothing
- * was checked, or if the checks accept anything.
+ * Measures how much confidence a passing campaign (one scenario run with many seeds) gives. A pass is vacuous if
+ * nothing was checked, or if the checks accept every history.
  */
 
 import { checkArgument, OBJECT } from '../../../base/argument-checks.ts';
@@ -29,8 +29,8 @@ export interface Evidence {
   /** The lowest and the highest seed. */
   readonly seeds: readonly [first: number, last: number];
   /**
-   * A sample of the event orders (short sequences of event kinds) that were seen, each with the first seed that showed
-   * it.
+   * A sample of the observed event orders (short sequences of event kinds). Each order is listed with the first seed
+   * that produced it.
    */
   readonly orders: readonly SeenOrder[];
 }
@@ -104,7 +104,7 @@ const MIN_MUTATIONS = 4;
 
 /** Returns warnings about why a campaign without violations may prove less than it seems. */
 export function doubts(report: CampaignReport): readonly string[] {
-  checkArgument(OBJECT, report, 'report', 'doubts(scenario.run({ seeds: 100 }))');
+  checkArgument(OBJECT, report, 'report', 'vacuityWarnings(scenario.run({ seeds: 100 }))');
   const { tried, noticed } = report.evidence?.alterations ?? { tried: 0, noticed: 0 };
   const warnings = [...warnAboutResponses(report.responses ?? {}), ...warnAboutRejectedCalls(report.counts ?? {})];
   if (tried < MIN_MUTATIONS || noticed > 0) return warnings;
@@ -116,7 +116,7 @@ export function doubts(report: CampaignReport): readonly string[] {
 
 /**
  * Coverage is estimated from event orders: the kinds of the last four events at one member. A campaign keeps a bottom-k
- * sketch of their hashes, with the first seed that showed each. This is k, the size of the sketch.
+ * sketch of their hashes, each with the first seed that produced it. This is k, the size of the sketch.
  */
 
 const SAMPLE_SIZE = 256;

@@ -34,7 +34,9 @@ export interface Trial<Types extends ProtocolTypes> {
   readonly events?: number;
 }
 
-/** Runs a seed and the scenario's self-tests. `before` holds the coverage that the campaign has collected so far. */
+/**
+ * Runs a seed and the scenario's self-tests. `priorEvidence` holds the coverage that the campaign has collected so far.
+ */
 export function* runExamined<Types extends ProtocolTypes>(
   spec: Spec<Types>,
   seed: number,

@@ -45,7 +45,7 @@ class Register implements Participant<Message> {
   }
 }
 
-/** Returns the scenario. `request` is the name of the message type that forwards an operation to member 1. */
+/** Returns the scenario. `requestType` is the name of the message type that forwards an operation to member 1. */
 export function registerScenario(request = 'ask'): Scenario<ParticipantTypes> {
   const replicas = participants<Message, { value: Json }>({
     name: 'register',

@@ -1,6 +1,6 @@
 /**
  * A run's bookkeeping: its stage, its counters, and the pending operations. It is plain JSON, so that it can be saved
- * with the run.
+ * with the run. The stage `trouble` is the fault phase.
  *
  *   trouble ─ faults end ─► probing ─ writes succeed ─► answering ─ no client waits ─► settling, per property ► over
  *                             ▲                                                           │
@@ -16,6 +16,10 @@ import type { ResponseCounts } from './responses.ts';
 import type { View } from './spec.ts';
 import type { ScriptStep, Trace, TracedViolation } from './trace.ts';
 
+/**
+ * `probing` checks that operations succeed again, `answering` drains pending operations, and `settling` waits for each
+ * liveness property.
+ */
 export type Stage = 'trouble' | 'probing' | 'answering' | 'settling' | 'over';
 
 export interface StageProgress {
@@ -89,7 +93,7 @@ export function newRunState(faultPhaseUs: number) {
     givenUp: [] as TimedOut[],
     /** See `RunReport.unanswered`. */
     unanswered: [] as string[],
-    /** Members that left an operation unanswered and have not been sent another one yet. */
+    /** Members that left an operation unanswered and have not been sent another operation yet. */
     silent: [] as number[],
   };
 }

@@ -65,7 +65,7 @@ const DEFAULTS = {
   paceUs: milliseconds(100),
 } as const;
 
-/** About one in this many seeds gets the `afterwards` fault, once the members are idle. */
+/** About 1 in N seeds gets the extra fault from `Scenario.afterwards`, once the members are idle. */
 const AFTERWARDS_SEEDS = 4;
 /**
  * The liveness deadline, in multiples of `paceUs`. It applies twice: until operations succeed again after the fault
@@ -73,12 +73,12 @@ const AFTERWARDS_SEEDS = 4;
  */
 const PROGRESS_PACES = 60;
 /**
- * Grace period after the fault phase, in multiples of `paceUs`. During it, members may still leave an operation
- * unanswered, because they are starting, electing a leader or have lost a message.
+ * Grace period after the fault phase, in multiples of `paceUs`. During this period, members may still leave an
+ * operation unanswered, because they are starting up, are electing a leader, or have lost a message.
  */
 const RECOVERY_PACES = 10;
 
-/** Runs one seed or one trace of a scenario. It never throws a `Violation`; the report contains it. */
+/** Runs one seed or one trace of a scenario. A `Violation` is returned in the report, never thrown. */
 export function runOnce<Types extends ProtocolTypes>(
   spec: Spec<Types>,
   seed: number,
@@ -395,7 +395,7 @@ export class Run<Types extends ProtocolTypes> {
       case 'answering':
         return this.#failLiveness('a client got no answer', this.#findUnanswered(RECOVERY_PACES));
       case 'settling': {
-        const owed = defined(this.#spec.eventually[this.#state.course.owed], 'something owed has a number');
+        const owed = defined(this.#spec.eventually[this.#state.course.owed], 'the pending liveness property exists');
         return this.#failLiveness(
           `"${owed.name}" did not come true`,
           owed.holds === null ? this.#whyUnsettled() : null,

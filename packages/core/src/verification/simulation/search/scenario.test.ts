@@ -14,7 +14,9 @@ import { addReports, unseen } from './search.ts';
 import { milliseconds, type ScenarioOptions, seconds } from './spec.ts';
 import { parseTrace } from './trace.ts';
 
-/** Workloads for the `Recorder` test members: they broadcast and answer a `tell`, and never answer a `stay`. */
+/**
+ * Workloads for the `Recorder` test members. On `tell` a member broadcasts and responds; on `stay` it never responds.
+ */
 const broadcasts = direct('tells', 'none', ({ fresh }) => ({ f: 'tell', key: '', value: fresh() }));
 const silent = direct('silent', 'none', ({ fresh }) => ({ f: 'stay', key: 'k', value: fresh() }));
 
@@ -93,7 +95,7 @@ describe('a scenario', () => {
 
   it('replays a trace only with the same number of members', () => {
     const { trace } = shortScenario().workload(broadcasts).record(1);
-    if (trace === null) throw new Error('a recorded run has a trace');
+    if (trace === null) throw new Error('expected the recorded run to have a trace');
     const fit = { code: 'TraceDoesNotFit' };
     expect(() =>
       shortScenario({ replicas: recorders(4) })

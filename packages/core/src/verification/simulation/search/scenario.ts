@@ -163,8 +163,8 @@ export class Scenario<Types extends ProtocolTypes> {
   }
 
   /**
-   * Adds a coverage condition that at least one seed must reach. A campaign that never reaches it fails, because it did
-   * not test what it was meant to test.
+   * Adds a coverage condition that at least one seed must reach. If no seed reaches the condition, the campaign fails,
+   * because the intended situation was never tested.
    */
   sometimes(name: string, seen: Sometimes<Types>['seen']): Scenario<Types> {
     const usage = ".sometimes('the leader changes', raft.leaderChanged)";

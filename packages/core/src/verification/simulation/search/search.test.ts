@@ -32,7 +32,8 @@ test('a multi-seed report lists the fault sources that never injected a fault, n
   expect(addReports(faultyScenario.run({ seeds: 5 }), faultyScenario.run({ from: 6, seeds: 7 })).struck).toEqual(
     report.struck,
   );
-  // `struck` counts the faults injected by each source. Reports from older versions lack it.
+  // For each fault source, `struck` counts the seeds in which it injected a fault. Reports from older versions lack
+  // this field.
   const { struck: _, ...legacyReport } = report;
   expect(idleFaults(addReports(report, legacyReport))).toEqual([]);
 });
@@ -65,14 +66,14 @@ test('if a seed throws, the error includes the violations of earlier seeds', () 
   const failingScenario = echoScenario.check(rejectAll).always({
     name: 'Throws',
     holds: ({ simulation }) => {
-      if (simulation.seed === 3) throw new RangeError('a mistake of the scenario');
+      if (simulation.seed === 3) throw new RangeError('a bug in the scenario');
       return true;
     },
   });
   expect(() => failingScenario.run({ seeds: 5 })).toThrow(
     expect.objectContaining({
       name: 'RangeError',
-      message: 'a mistake of the scenario\nBefore that: Seed 1 violates the invariant "Never": it is wrong',
+      message: 'a bug in the scenario\nBefore that: Seed 1 violates the invariant "Never": it is wrong',
       violations: [expect.objectContaining({ seed: 1 }), expect.objectContaining({ seed: 2 })],
     }),
   );

@@ -26,7 +26,7 @@ export interface CampaignOptions {
   readonly onSeed?: (report: RunReport) => boolean | undefined;
 }
 
-/** A violation, with the seed that showed it. */
+/** A violation, with the seed that exposed it. */
 export interface FoundViolation extends TracedViolation {
   readonly seed: number;
   /** Set if the scenario is at fault rather than the protocol. No trace can reproduce such a violation. */
@@ -67,7 +67,7 @@ export interface CampaignReport {
 
 /** Returns the `sometimes` conditions that no seed reached. If there are any, the campaign has failed. */
 export function unseen(report: CampaignReport): string[] {
-  checkArgument(REPORT, report, 'report', 'unseen(scenario.run({ seeds: 100 }))');
+  checkArgument(REPORT, report, 'report', 'unreachedConditions(scenario.run({ seeds: 100 }))');
   return Object.keys(report.sometimes).filter((name) => report.sometimes[name] === 0);
 }
 
@@ -83,7 +83,7 @@ export function idleFaults(report: CampaignReport): string[] {
 
 /** Returns the violations that a trace can reproduce. There are none if the scenario is nondeterministic. */
 export function traceable(report: CampaignReport): readonly FoundViolation[] {
-  checkArgument(REPORT, report, 'report', 'traceable(scenario.run({ seeds: 100 }))');
+  checkArgument(REPORT, report, 'report', 'reproducibleViolations(scenario.run({ seeds: 100 }))');
   const { violations } = report;
   return violations.some(({ rule }) => rule === DETERMINISM) ? [] : violations.filter(({ ofScenario }) => !ofScenario);
 }
@@ -185,7 +185,7 @@ export function reportOf<Types extends ProtocolTypes>(spec: Spec<Types>, run: Ru
 export function addReports(a: CampaignReport, b: CampaignReport): CampaignReport {
   checkArgument(listOf(REPORT), [a, b], 'reports', 'addReports(first, second)');
   const evidence = a.evidence === undefined || b.evidence === undefined ? null : mergeEvidence(a.evidence, b.evidence);
-  // A flaw of the scenario shows in many seeds, but is reported only once.
+  // A scenario error occurs in many seeds, but is reported only once.
   const known = new Set(a.violations.flatMap(({ rule, ofScenario }) => (ofScenario ? [rule] : [])));
   const [firstUndecided] = [a, b].flatMap((part) => part.firstUndecided ?? []).sort((x, y) => x.seed - y.seed);
   return {

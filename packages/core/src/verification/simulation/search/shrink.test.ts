@@ -10,7 +10,7 @@ import type { Trace } from './trace.ts';
 
 type RunView = View<ParticipantTypes>;
 
-/** Returns a scenario with many faults and one invariant, which is violated as soon as `broken` returns true. */
+/** Returns a scenario with many faults and one invariant, which is violated as soon as `isViolated` returns true. */
 function withInvariant(name: string, broken: (view: RunView) => boolean): Scenario<ParticipantTypes> {
   return scenario({
     name: 'promising',
@@ -32,7 +32,7 @@ function findFailingTrace(broken: Scenario<ParticipantTypes>, isWanted: (trace: 
     const { trace } = broken.record(seed);
     if (trace !== null && isWanted(trace)) return trace;
   }
-  throw new Error('no seed gives what is wanted');
+  throw new Error('no seed produced a matching trace');
 }
 
 const listStepKinds = (trace: Trace): string[] =>

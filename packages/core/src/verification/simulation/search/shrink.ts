@@ -9,7 +9,7 @@ import { generateVariations, type ScriptStep, type Trace, type TracedFrame } fro
 
 /**
  * Number of timing variations to try per candidate. `group` applies when removing a group of operations, and
- * `mostOfAll` when removing all but the last quarter of them.
+ * `allButLastQuarter` when removing all but the last quarter of them.
  */
 const VARIATIONS = { group: 8, mostOfAll: 30 } as const;
 /** The maximum number of events over all variations of one candidate, so that only short runs get many variations. */
@@ -274,7 +274,7 @@ function toPlayedTrace(trace: Trace, { trace: played, violation, hashes }: RunRe
   return trace.complete === true ? played : { ...trace, frames: played.frames, violation, hashes };
 }
 
-/** Adjusts a frame's `sinceUs` after all steps from `stepUs` on were moved `byUs` earlier. */
+/** Adjusts a frame's `sinceUs` after all steps at or after `stepUs` were moved earlier by `shiftUs`. */
 function shiftFrameEarlier(frame: TracedFrame, stepUs: number, byUs: number): TracedFrame {
   const { sinceUs = 0 } = frame;
   return { ...frame, sinceUs: sinceUs < stepUs ? Math.min(sinceUs, stepUs - byUs) : sinceUs - byUs };

@@ -85,7 +85,7 @@ describe('a trace', () => {
     ['7', 'is not an object'],
     ['null', 'is not an object'],
     [JSON.stringify({ ...TRACE, polder: 'history' }), 'does not say "polder": "trace"'],
-    [JSON.stringify({ ...TRACE, version: 4 }), 'is of version 4, not 1 to 3'],
+    [JSON.stringify({ ...TRACE, version: 4 }), 'has version 4, not 1 to 3'],
     [JSON.stringify({ ...TRACE, seed: undefined }), 'has no seed'],
     [JSON.stringify({ ...TRACE, members: 'three' }), 'has no members'],
     [JSON.stringify({ ...TRACE, troubleUs: 1.5 }), 'has no troubleUs'],
@@ -99,7 +99,7 @@ describe('a trace', () => {
     [JSON.stringify({ ...TRACE, script: [{ atUs: 1, do: 'fault' }] }), 'invalid step 0 in its script'],
     [JSON.stringify({ ...TRACE, script: [{ ...TRACE.script[0], atUs: 'soon' }] }), 'invalid step 0 in its script'],
   ])('is rejected with a reason if its text is %s', (text, problem) => {
-    const message = expect.stringMatching(new RegExp(`${problem}.*: give a file that`));
+    const message = expect.stringMatching(new RegExp(`${problem}.*: use a file written by`));
     expect(() => parseTrace(text)).toThrow(expect.objectContaining({ code: 'MalformedTrace', message }));
   });
 });

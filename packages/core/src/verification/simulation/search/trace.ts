@@ -88,7 +88,7 @@ export function parseTrace(text: string): Trace {
   const trace = parsed as Partial<Record<keyof Trace, unknown>>;
   if (trace.polder !== 'trace') throw malformed('does not say "polder": "trace"');
   if (!TRACE_VERSIONS.some((known) => known === trace.version)) {
-    throw malformed(`is of version ${String(trace.version)}, not 1 to ${TRACE_VERSIONS.length}`);
+    throw malformed(`has version ${String(trace.version)}, not 1 to ${TRACE_VERSIONS.length}`);
   }
   for (const field of ['seed', 'members', 'troubleUs'] as const) {
     if (!Number.isSafeInteger(trace[field])) throw malformed(`has no ${field}`);
@@ -116,7 +116,7 @@ function validateStep(step: Partial<ScriptStep>): string | null {
 }
 
 function malformed(what: string, cause?: unknown): PolderError {
-  return new PolderError('MalformedTrace', `the trace ${what}: give a file that \`polder hunt\` has written`, {
+  return new PolderError('MalformedTrace', `the trace ${what}: use a file written by \`polder hunt\``, {
     cause,
   });
 }

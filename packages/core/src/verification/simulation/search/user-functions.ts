@@ -19,7 +19,7 @@ export function requireVerdict(checker: Judge, returnValue: unknown): Judgement 
     rejectReturnValue(
       `The check "${checker.name}"`,
       returnValue,
-      '`operations` that are a list of events of the history',
+      '`operations` as a list of history events',
     );
   }
   if (RESULTS.includes(result) && typeof sentence === 'string') return { result, sentence, operations } as Judgement;
@@ -71,7 +71,7 @@ export function checkedWorkload<Request>(workload: Workload<Request>): Workload<
           `an operation such as { f: 'read', key: 'x', value: null }`,
         );
       }
-      requirePlainJson(value, 'value', `The workload "${name}" asks for "${f}" with`);
+      requirePlainJson(value, 'value', `The workload "${name}" invokes "${f}" with`);
       return { f, key, value: deepCopy(value) } as Intent;
     },
     next: (intent, answers) => {
@@ -122,14 +122,14 @@ export function resolveProtocol<Types extends ProtocolTypes>(
   const { replicas } = spec.options;
   const { edition = 1 } = trace ?? spec.options;
   if (edition > (spec.options.edition ?? 1)) {
-    const sentence = `the trace is of edition ${edition} of scenario "${spec.name}", which is newer than this one`;
+    const sentence = `the trace was recorded with edition ${edition} of scenario "${spec.name}", which is newer than this one`;
     throw new PolderError('TraceDoesNotFit', `${sentence}. Replay it with the version that recorded it`);
   }
   const protocol = requireProtocol(typeof replicas === 'function' ? replicas(seed, trace?.members, edition) : replicas);
   if (trace !== null && trace.members !== protocol.members) {
     const sentence = `the trace has ${trace.members} members, scenario "${spec.name}" has ${protocol.members}`;
     const advice = `let \`replicas\` be a function (seed, members = ${protocol.members}), and set \`name\` to "${spec.name}"`;
-    throw new PolderError('TraceDoesNotFit', `${sentence}. If only their number has changed, ${advice}`);
+    throw new PolderError('TraceDoesNotFit', `${sentence}. If only the member count has changed, ${advice}`);
   }
   return protocol;
 }

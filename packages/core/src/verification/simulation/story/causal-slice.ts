@@ -24,7 +24,7 @@ export function causalSlice(steps: readonly StoryStep[]): readonly StoryStep[] {
   return filterRelevant(steps, rest, past);
 }
 
-/** Returns the steps of `rest` that help to explain the violation. `past` holds the IDs of its causal past. */
+/** Returns the candidates that help to explain the violation. `past` holds the IDs of the violation's causal past. */
 function filterRelevant(
   steps: readonly StoryStep[],
   rest: readonly StoryStep[],

@@ -114,8 +114,8 @@ export interface FormatStoryOptions {
   /** Default: 120. */
   readonly widthColumns?: number;
   /**
-   * Maximum number of moments (points in time), and of lines in the diagram. The last ones are shown. Default: 40, and
-   * 60 for a program.
+   * Maximum number of moments (points in time) in the text, and of lines in the diagram. The latest moments are kept.
+   * Default: 40, or 60 for a program.
    */
   readonly maxMoments?: number;
 }

@@ -55,7 +55,7 @@ function formatProgramSteps(steps: readonly StoryStep[], maxMoments: number): Mo
   return shown;
 }
 
-/** Returns the source lines that the output of `tell` mentions, sorted by file and line. */
+/** Returns the source lines that the output of `narrateStory` mentions, sorted by file and line. */
 export function getMentionedLines(steps: readonly StoryStep[], maxMoments: number): SourceLine[] {
   const mentioned = formatProgramSteps(steps, maxMoments).flatMap(({ lines }) => lines);
   const distinct = [...new Map(mentioned.map((line) => [formatLocation(line), line])).values()];

@@ -15,7 +15,7 @@ export interface StoryMoment {
 
 /** The kinds of a member's reactions to an input, in the order in which a sentence lists them. */
 const EFFECTS = ['changed', 'leads', 'storing', 'sent', 'answered'] as const;
-/** A reaction within this time after a request shares its line. A later reaction gets its own line. */
+/** A reaction within this time of a request is shown on the request's line. A later reaction gets its own line. */
 const SAME_LINE_US = 100;
 
 /**

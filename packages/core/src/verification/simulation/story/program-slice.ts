@@ -45,7 +45,7 @@ export function programSlice(
 
 /**
  * Returns the operations that are irrelevant to a failed history check. If the check blamed specific operations, all
- * others are irrelevant. Otherwise, those that failed before they reached a program are.
+ * others are irrelevant. Otherwise, only operations that failed before reaching a program are irrelevant.
  */
 function findIrrelevantOperations(steps: readonly StoryStep[], violation: StoryStep): ReadonlySet<number> {
   if (!isHistoryViolation(steps, violation)) return new Set();

@@ -1,6 +1,6 @@
 /**
  * Records a run's story (its report): client operations, messages, state changes and faults. It
- * watches a run that somebody else drives:
+ * observes a run that the caller drives:
  *
  *   const recorder = new StoryRecorder(run);
  *   while (run.step());
@@ -431,7 +431,7 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
     return this.#add(member, triggers, event, changed);
   }
 
-  /** Adds a step. `triggers` caused it, and `changed` is the last state change on which it may depend. */
+  /** Adds a step. `triggers` caused it, and it may also depend on the state change `lastChangeStep`. */
   #add(member: number, triggers: readonly number[], event: StoryEvent, changed = -1): number {
     const id = this.steps.length;
     const causes = [...new Set([...triggers, changed])].filter((cause) => cause >= 0);

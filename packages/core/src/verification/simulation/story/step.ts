@@ -62,7 +62,7 @@ export type StoryEvent =
   /** The value survives a crash from now on. */
   | { readonly type: 'stored'; readonly name: string; readonly value: Json }
   | { readonly type: 'changed'; readonly changes: readonly StateChange[] }
-  /** The member became or stopped being the leader. `term` is set for a new leader whose state has one. */
+  /** The member became or stopped being the leader. `term` is set for a new leader if its state has a term. */
   | { readonly type: 'leads'; readonly leads: boolean; readonly term?: number }
   /** The member started and read its stored values. `lost` holds the pending writes that the last crash discarded. */
   | { readonly type: 'started'; readonly stored: Json; readonly lost: { readonly [name: string]: Json } }
@@ -71,6 +71,7 @@ export type StoryEvent =
       readonly type: 'did';
       /** The member's display name, such as `member 4 (redis)`. */
       readonly name: string;
+      /** The action. */
       readonly deed: ProgramAction;
       /** The source line that caused the action, and its callers. */
       readonly lines: readonly SourceLine[];

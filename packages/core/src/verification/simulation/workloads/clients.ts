@@ -41,7 +41,7 @@ interface Client {
   member: number;
   /** How often the current operation has been redirected to another member. */
   referred: number;
-  /** Whether the client switches to the next member for its next operation, because the last one failed. */
+  /** Whether the client switches to the next member, because its previous operation did not succeed. */
   leaves: boolean;
   /** The simulation's ID of the request that the client waits for, or 0. */
   waitsFor: number;
@@ -192,7 +192,7 @@ export class Clients<Types extends ProtocolTypes> extends Archived implements Ac
 
   #generateOperation(i: number, client: Client): void {
     const draw = (bound: number): number => this.#simulation.decisions.below(this.#randomStream, i, bound);
-    // Most requests go to the member that answered the last one, as with a real connection.
+    // Most requests go to the member that handled the previous request, as with a real connection.
     const size = this.#frontendMembers;
     const elsewhere = client.leaves ? 1 + (client.member % size) : 1 + draw(size);
     const member = draw(4) > 0 && !client.leaves ? client.member : elsewhere;
@@ -262,7 +262,7 @@ export class Clients<Types extends ProtocolTypes> extends Archived implements Ac
   }
 
   #record(client: Client, type: HistoryEvent['type'], value: Json): void {
-    const { f, key } = defined(client.intent ?? undefined, 'what is recorded belongs to an operation');
+    const { f, key } = defined(client.intent ?? undefined, 'a recorded event belongs to an operation');
     const { process } = client;
     const time = this.#simulation.nowUs;
     const event = { index: this.#history.length, process, type, f, key, value, time } as HistoryEvent;

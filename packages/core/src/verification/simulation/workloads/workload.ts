@@ -37,7 +37,7 @@ export interface Workload<Request> {
   readonly name: string;
   /** Name of the checker's model that defines what the operations mean. */
   readonly model: string;
-  /** Names of operations that are left out of the history, because no model knows them. */
+  /** Names of operations that are left out of the history, because no checker model supports them. */
   readonly unrecorded?: ReadonlySet<string>;
   /** Chooses the client's next operation. */
   begin(choice: Choice): Intent;

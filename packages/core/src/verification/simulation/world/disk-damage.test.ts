@@ -9,7 +9,7 @@ const readContents = (disk: SimulatedDisk, file: string): string | null => {
 };
 
 describe('a full disk', () => {
-  it('a full disk rejects appends and new files, but still syncs, reads and removes', () => {
+  it('rejects appends and new files, but still syncs, reads and removes', () => {
     const disk = createDiskWithFile('abc');
     disk.setFull(true);
     expect(append(disk, 'a', 'def')).toMatchObject({ type: 'error', code: 'ENOSPC' });
@@ -32,7 +32,7 @@ describe('a full disk', () => {
 });
 
 describe('a failing append', () => {
-  it('a failed append writes half of its bytes, and the following append succeeds', () => {
+  it('writes half of its bytes, and the following append succeeds', () => {
     const disk = createDiskWithFile('abc');
     disk.failNext('append', 'EIO');
     expect(append(disk, 'a', 'wxyz')).toMatchObject({ type: 'error', code: 'EIO' });
@@ -42,7 +42,7 @@ describe('a failing append', () => {
 });
 
 describe('a misdirected write', () => {
-  it('a misdirected write overwrites existing bytes and leaves zeros at its intended offset', () => {
+  it('overwrites existing bytes and leaves zeros at its intended offset', () => {
     const disk = createDiskWithFile('abcdef');
     disk.misdirectNext('a', 1);
     expect(append(disk, 'a', 'XY')).toEqual({ type: 'done' });
@@ -51,7 +51,7 @@ describe('a misdirected write', () => {
     expect(readContents(disk, 'a')).toBe('aXYdef\0\0g');
   });
 
-  it('a crash may lose a misdirected write before it is synced, but not after', () => {
+  it('may be lost in a crash before it is synced, but not after', () => {
     const outcomes = new Set<string | null>();
     for (let seed = 0; seed < 40; seed++) {
       const disk = createDiskWithFile('abcdef');

@@ -83,7 +83,7 @@ export class SimulatedDisk extends Archived {
 
   /**
    * Applies an operation and returns its result. Call it when the operation completes, in order for each file. With
-   * `opened`, a data operation applies to that open file, even if it was renamed or removed.
+   * `openFile`, a data operation applies to that open file, even if it was renamed or removed.
    */
   execute(operation: DiskOperation | Write, opened?: DiskFile): DiskResult {
     const type = operation.type === 'write' ? 'append' : operation.type;
@@ -150,14 +150,16 @@ export class SimulatedDisk extends Archived {
     return this.#steps;
   }
 
-  /** Schedules a crash at crash point number `step` (counted from 1), in the next event that has that many. */
+  /**
+   * Schedules a crash at crash point number `step` (1-based), in the next event that has at least `step` crash points.
+   */
   interruptAt(step: number, power: boolean): void {
     this.#interruption = { step, power };
   }
 
   /**
-   * Records a crash point inside a synchronous call. The caller numbers them from 1 in each event. Returns the crash
-   * that the caller must perform there, or null.
+   * Records a crash point inside a synchronous call. The caller numbers the crash points from 1 in each event. Returns
+   * the crash that the caller must perform at this point, or null.
    */
   onStep(step: number): { readonly power: boolean } | null {
     const planned = this.#interruption;

@@ -100,7 +100,7 @@ export class EventQueue extends Archived {
   pop(): QueuedEvent | null {
     const first = this.#heap[0];
     if (first === undefined) return null;
-    const last = defined(this.#heap.pop(), 'a heap with a first has a last');
+    const last = defined(this.#heap.pop(), 'the heap is not empty');
     if (this.#heap.length > 0) {
       this.#heap[0] = last;
       this.#siftDown();

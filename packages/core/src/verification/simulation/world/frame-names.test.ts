@@ -36,7 +36,7 @@ describe('the name of a frame', () => {
     expect(new Set(names.map((name) => JSON.stringify(name))).size).toBe(sentUs.length);
   });
 
-  it('counts from the step that caused the frame, or else from halfway since the previous frame', () => {
+  it('counts from the step that caused the frame, or else from the midpoint between frames', () => {
     expect(nameFrames([100, 900, 5_000], [700])).toEqual([
       { sinceUs: 0, nth: 0 },
       { sinceUs: 700, nth: 0 },

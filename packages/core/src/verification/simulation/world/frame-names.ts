@@ -1,6 +1,6 @@
 /**
- * A trace identifies a frame by its *name*: its link, its kind, and an index counted from a time shortly before it was
- * sent. This name stays valid when a change adds or removes earlier frames.
+ * A trace identifies a frame by its *name*: its link, its kind, and its index among such frames, counted from a time
+ * shortly before the frame was sent. This name stays valid when a change adds or removes earlier frames.
  */
 import { type Archive, Archived } from '../../../consensus/codecs.ts';
 import { json, jsonMap } from '../json-codecs.ts';

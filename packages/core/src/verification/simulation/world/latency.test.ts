@@ -158,7 +158,7 @@ describe('latencies', () => {
     expect(() => checkLatency({ type: 'pareto', minUs: 2, alphaThousandths: 499 })).toThrow('at least 0.5');
     expect(() => checkLatency({ type: 'measured', quantilesUs: [] })).toThrow('non-empty and ascending');
     expect(() => checkLatency({ type: 'measured', quantilesUs: [2, 1] })).toThrow('non-empty and ascending');
-    expect(() => checkLatency({ type: 'mixture', parts: [] })).toThrow('has a part');
+    expect(() => checkLatency({ type: 'mixture', parts: [] })).toThrow('at least one part');
     const empty: Latency = { type: 'uniform', minUs: 2, maxUs: 1 };
     expect(() => checkLatency({ type: 'links', placeOf: [0], between: [[empty]] })).toThrow('must not be empty');
   });

@@ -102,7 +102,7 @@ function sampleMixtureUs(parts: readonly MixturePart[], from: number, to: number
     remainder -= intervalWidth;
     range -= intervalWidth;
   }
-  throw new AssertionError('the last part of a mixture takes what is left');
+  throw new AssertionError('the last part of a mixture covers the remaining probability');
 }
 
 function sampleMeasuredUs(quantilesUs: readonly number[], randomBits: number): number {
@@ -125,7 +125,7 @@ export function checkLatency(latency: Latency): void {
   if (latency.type === 'pareto')
     assert(latency.alphaThousandths >= 500, 'a Pareto tail needs an alpha of at least 0.5');
   if (latency.type === 'mixture') {
-    assert(latency.parts.length > 0, 'a mixture has a part');
+    assert(latency.parts.length > 0, 'a mixture needs at least one part');
     for (const part of latency.parts) checkLatency(part.latency);
   }
   if (latency.type === 'measured')

@@ -105,6 +105,6 @@ describe("a member's clock", () => {
   });
 
   it('cannot drift by more than 90 %, so it never stands still', () => {
-    expect(() => new MemberClock().setDrift(0, MAX_DRIFT_PPM + 1)).toThrow('at most nine tenths');
+    expect(() => new MemberClock().setDrift(0, MAX_DRIFT_PPM + 1)).toThrow('at most 90 %');
   });
 });

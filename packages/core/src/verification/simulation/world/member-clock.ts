@@ -22,7 +22,7 @@ export class MemberClock extends Archived {
 
   /** Changes the clock's speed from `nowUs` on. Time that has already passed does not change. */
   setDrift(nowUs: number, driftPpm: number): void {
-    assert(Math.abs(driftPpm) <= MAX_DRIFT_PPM, 'a clock runs at most nine tenths faster or slower');
+    assert(Math.abs(driftPpm) <= MAX_DRIFT_PPM, 'a clock runs at most 90 % faster or slower');
     this.#localUs = this.monotonicUs(nowUs);
     this.#anchorUs = nowUs;
     this.#driftPpm = driftPpm;

@@ -144,7 +144,7 @@ export class MemberWorld extends Archived implements World {
     return this.#stalledPrefix !== null;
   }
 
-  /** Call it before `completeDisk`. If the oldest operation is stalled, holds it back and returns true. */
+  /** If the oldest operation is stalled, holds it back and returns true. Call this before `completeDisk`. */
   holdIfStalled(): boolean {
     const next = this.#inFlight[0];
     if (this.#stalledPrefix === null || next === undefined) return false;
@@ -213,7 +213,7 @@ export class MemberWorld extends Archived implements World {
 
   /** Replaces the disk by an empty one. */
   wipe(): void {
-    assert(this.#inFlight.length === 0, 'only the disk of a member that is down is replaced');
+    assert(this.#inFlight.length === 0, 'a disk can be replaced only while its member is down');
     this.#files = new SimulatedDisk();
   }
 

@@ -131,7 +131,7 @@ describe('a damaged frame', () => {
     );
   });
 
-  it('a damaged frame is dropped, and counts as both damaged and lost', () => {
+  it('is dropped, and counts as both damaged and lost', () => {
     const wire = new TestNetwork();
     wire.network.setWeather({ ...NORMAL_NETWORK, corruptPerMillion: 1_000_000 });
     wire.sendFrames(50);
@@ -191,7 +191,7 @@ describe('a replay of network faults', () => {
 });
 
 describe('a network loaded from a save', () => {
-  it('a loaded network behaves like the original, with its conditions, blocked links and pending frames', () => {
+  it('behaves like the original, with its conditions, blocked links and pending frames', () => {
     const wire = new TestNetwork({ type: 'uniform', minUs: 100, maxUs: 600 });
     // The bandwidth is so low that frames are still queued when the network is saved.
     wire.network.setWeather({ ...BAD_CONDITIONS, bytesPerSecond: 2_000 });

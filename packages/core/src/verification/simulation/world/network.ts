@@ -53,7 +53,7 @@ export type FrameFilter = (from: number, to: number, frame: Uint8Array) => Frame
 /** Observes a network. An observer must not affect the simulation. */
 export interface NetworkObserver {
   onSent(from: number, to: number, frame: Uint8Array): void;
-  /** Called for each copy of the frame that was sent last, with the time at which it arrives. A lost frame has none. */
+  /** Called with the arrival time of each copy of the most recently sent frame. Not called for a lost frame. */
   onCopy(atUs: number): void;
   /** Called if a filter holds the frame that was sent last. */
   onHeld?(): void;
@@ -183,7 +183,7 @@ export class SimulatedNetwork extends Archived {
     } else this.#transmit(nowUs, from, to, frame);
   }
 
-  /** Sends every frame that a filter held, `times` times. */
+  /** Sends `copies` copies of every frame that a filter held. Returns the number of held frames. */
   releaseHeld(nowUs: number, times: number): number {
     const held = this.#held;
     this.#held = [];
@@ -199,7 +199,7 @@ export class SimulatedNetwork extends Archived {
     return this.#queue.frames();
   }
 
-  /** Replaces the arrival time of a frame in flight. An empty list drops the frame, and several times duplicate it. */
+  /** Replaces the arrival times of a frame in flight. An empty list drops the frame; multiple entries duplicate it. */
   redirect(queued: QueuedFrame, atUs: readonly number[]): void {
     this.#queue.remove(queued);
     if (atUs.length === 0) this.#lost++;

@@ -22,7 +22,7 @@ class Store {
       return answerOf({ type: 'answer', index, term: 1, answer }).value;
     }
     const result = this.#machine.apply({ term: 1, index, origin, command: encodeKvRequest(request) });
-    if (result === null) throw new Error('a fresh proposal is executed');
+    if (result === null) throw new Error('expected a new proposal to be executed, not deduplicated');
     return answerOf({ type: 'applied', index, term: 1, result }).value;
   }
 }
@@ -31,7 +31,6 @@ interface CompletedOperation {
   readonly client: number;
   readonly f: string;
   readonly key: string;
-  /** The operation's argument. */
   readonly asked: Json;
   readonly completion: Completion;
   readonly value: Json;
@@ -92,9 +91,7 @@ function sequential(workload: Workload<StoreRequest>, seed = 1): readonly Comple
   return clients.history;
 }
 
-/**
- * Returns the successful operations of one function. Tests count them, because a history without any proves nothing.
- */
+/** Returns the successful operations of type `f`. Tests count them, because a check of zero operations is vacuous. */
 const filterSuccessful = (history: readonly CompletedOperation[], f: string): CompletedOperation[] =>
   history.filter((done) => done.f === f && done.completion === 'ok');
 

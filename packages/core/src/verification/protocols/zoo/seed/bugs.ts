@@ -28,7 +28,7 @@ function defineSeedBugs(
 
 const STORE_BUGS = defineSeedBugs(seedStore, {
   's1-seed-counts-only-the-reachable': {
-    breaks: 'a majority is taken of the reachable members, so a node alone is a majority',
+    breaks: 'the majority is computed over the reachable members, so an isolated node is a majority',
     source: 'Gifford, "Weighted voting for replicated data" (1979)',
     change: { countsOnlyReachable: true },
   },
@@ -79,7 +79,7 @@ const RAFT_BUGS = defineSeedBugs(seedRaft, {
   },
   's8-seed-votes-by-chance': {
     also: ['S9'],
-    breaks: 'members vote at random, also twice in a term',
+    breaks: 'members vote at random, even twice in a term',
     source: 'Raft paper §5.2, §5.4.1',
     change: { votesRandomly: true },
   },
@@ -105,7 +105,7 @@ const RAFT_BUGS = defineSeedBugs(seedRaft, {
   },
   's8-seed-raft-as-written': {
     also: ['S9'],
-    breaks: 'all bugs of the Raft together',
+    breaks: 'all bugs of the naive Raft together',
     source: 'the sources of the individual bugs',
     change: ALL_BUGS,
   },

@@ -43,8 +43,8 @@ export interface RaftState {
   /** IDs of the requests that wait for their entry to commit. */
   waiting: number[];
   /**
-   * `writes` counts the disk writes started and `durable` those completed. A message is sent only after all earlier
-   * writes are durable.
+   * `writes` is the number of disk writes started, and `durable` is the number completed. A message is sent only after
+   * all earlier writes are durable.
    */
   writes: number;
   durable: number;
@@ -293,7 +293,7 @@ export const stateMachineSafety: StateInvariant<RaftState> = {
       const last = Math.min(a.committed, a.log.length);
       const id = a.log[last - 1]?.id;
       const other = running.find((b) => Math.min(b.committed, b.log.length) >= last && b.log[last - 1]?.id !== id);
-      if (other !== undefined) return `entry ${last} is committed as question ${id} and as ${other.log[last - 1]?.id}`;
+      if (other !== undefined) return `entry ${last} is committed as request ${id} and as ${other.log[last - 1]?.id}`;
     }
     return true;
   },

@@ -1,4 +1,4 @@
-/** Scenarios for two naive implementations: a store and a Raft. */
+/** Scenarios for the naive store and the naive Raft implementation. */
 import { checkLinearizable } from '../../../checkers/index.ts';
 import { blackout, clock, crash, network, partition, pause } from '../../../simulation/faults/index.ts';
 import { type ParticipantTypes, participants } from '../../../simulation/participants/index.ts';
@@ -23,7 +23,7 @@ const LEVELS = ['strong', 'strong', 'eventual', 'weak'] as const;
 
 /**
  * The naive store under faults. Each consistency level has different guarantees and therefore its own keys. Only
- * `strongKeysCheck` keys are checked for linearizability.
+ * `strong` keys are checked for linearizability.
  */
 export function seedStore(bugs: Partial<SeedBugSwitches> = {}): Scenario<ParticipantTypes> {
   const switches = { ...NO_BUGS, ...bugs };
@@ -80,7 +80,7 @@ export function seedRaft(bugs: Partial<SeedBugSwitches> = {}): Scenario<Particip
         const terms = simulation.status().map((status) => (status?.state as RaftState | undefined)?.term ?? 0);
         const maxTerm = (MEMBERS * simulation.nowUs) / ELECTION_US;
         const term = Math.max(...terms);
-        return term <= maxTerm ? true : `term ${term} came sooner than ${term} election timeouts`;
+        return term <= maxTerm ? true : `term ${term} was reached in less than ${term} election timeouts`;
       },
     })
     .sometimes('the leader changes', ({ simulation }) =>

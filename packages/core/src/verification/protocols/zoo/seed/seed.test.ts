@@ -86,7 +86,7 @@ describe('the naive store and the naive Raft', () => {
     expect(SEED_BUGS).toHaveLength(Object.keys(NO_BUGS).length + 2);
   });
 
-  it('the bugs show only under faults: the same seeds pass without them (S14)', () => {
+  it('the bugs appear only under faults: the same seeds pass in fault-free runs (S14)', () => {
     for (const buggyScenario of [seedStore({ countsOnlyReachable: true }), seedRaft({ persistsNothing: true })]) {
       expect(buggyScenario.run({ seeds: 10 }).violations).not.toEqual([]);
       expect(buggyScenario.faults().run({ seeds: 10 }).violations).toEqual([]);

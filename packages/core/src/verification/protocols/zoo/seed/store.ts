@@ -40,7 +40,7 @@ interface Operation {
 export interface StoreState {
   data: { [key: string]: DataRecord };
   operations: Operation[];
-  /** For each peer, the keys whose newest local version it may not have. */
+  /** For each peer, the keys whose newest local version the peer has not acknowledged. */
   owed: { [peer: number]: string[] };
   /** The peers that this member currently considers reachable. */
   reached: number[];
