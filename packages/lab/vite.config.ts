@@ -6,7 +6,7 @@ import { githubPagesUrl, renderPages } from './src/site/pages.ts';
 
 const folder = fileURLToPath(new URL('.', import.meta.url));
 
-/** On a busy machine, the bundler would print a timing report for every build. */
+/** Turns off the timing report, which the bundler would print for every build on a busy machine. */
 const rolldownOptions = { checks: { bundlerTimings: false } };
 
 /**

@@ -1,10 +1,13 @@
-/** The duration syntax of all Polder packages: Go's, as etcd's flags use it, plus `d` for days. */
+/** The duration syntax of all Polder packages: Go's syntax, which etcd's flags use, plus `d` for days. */
 
 export type DurationUnit = 'ms' | 's' | 'm' | 'h' | 'd';
 
 const MS_PER_UNIT: Readonly<Record<DurationUnit, number>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 };
 
-/** Parses `250ms`, `1.5m`, `1d` or `1h30m` to milliseconds. Returns NaN for anything else, and beyond the safe integers. */
+/**
+ * Parses `250ms`, `1.5m`, `1d` or `1h30m` to milliseconds. Returns NaN if the syntax is invalid or the result exceeds
+ * `Number.MAX_SAFE_INTEGER`.
+ */
 export function parseDuration(text: string): number {
   if (typeof text !== 'string') return Number.NaN;
   const term = /(\d+(?:\.\d+)?)(ms|[smhd])/y;

@@ -1,4 +1,7 @@
-/** Generates the tables of options in docs/RESILIENCE.md from the policies' sources: npm run commands. */
+/**
+ * Generates the option tables in docs/RESILIENCE.md from the policies' doc comments. To update them, run `npm run
+ * commands`.
+ */
 
 import { text } from '@polder/test-support/tree';
 import { expect, test } from 'vitest';

@@ -33,14 +33,14 @@ interface VisibleEvent {
   readonly does: Words;
   /** Details that may differ between the worlds without counting as a difference. */
   readonly detail?: string;
-  /** The predicate to use for the run in which this event does not occur. */
+  /** The verb phrase to use for the run in which this event does not occur. */
   readonly otherwise: string;
 }
 
 /**
- * Returns the first difference until `untilUs`, or null. Events that occur in both worlds within one message latency do
- * not count, because a rule shifts many events by an invisible few milliseconds. So both recordings must extend a
- * little beyond `untilUs`.
+ * Returns the first difference up to `untilUs`, or null. An event that occurs in both worlds within one message latency
+ * is not a difference, because a rule shifts many events by a few imperceptible milliseconds. Both recordings must
+ * therefore extend a little beyond `untilUs`.
  */
 export function findFirstDifference(recordings: Worlds<Recording>, untilUs: number): Difference | null {
   const size = Math.min(recordings.withRule.size, recordings.withoutRule.size);
@@ -66,7 +66,10 @@ export function findFirstDifference(recordings: Worlds<Recording>, untilUs: numb
   return { atUs: Math.min(seenUs, untilUs), words, member: first.member, request: first.request ?? null };
 }
 
-/** Returns the longest latency of a run's first messages. Unlike `typicalUs`, it is stable while a recording grows. */
+/**
+ * Returns the longest latency of a run's first messages. Unlike `typicalLatencyUs`, this value does not change as the
+ * recording grows.
+ */
 function initialLatencyUs({ flights }: Recording): number {
   return Math.max(0, ...flights.slice(0, 8).map(({ sentUs, arrivesUs: [atUs = sentUs] }) => atUs - sentUs));
 }

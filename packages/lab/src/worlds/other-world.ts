@@ -1,6 +1,6 @@
 /**
- * Runs the second of two side-by-side runs (worlds) in its own engine. It has no playhead: views show it at the same
- * time as the page's run.
+ * Runs the second of two side-by-side runs (worlds) in its own engine. That run has no playhead of its own: views show
+ * it at the playhead of the page's run.
  */
 import { effect } from '@preact/signals';
 import type { Plan } from '../run/messages.ts';
@@ -12,9 +12,9 @@ let otherStore: RunStore | null = null;
 let openedKey = '';
 
 /**
- * Returns the recording of this plan, or null until it reaches `untilUs`, at which point the calling component
- * re-renders. Only one such run exists at a time, so all views must request the same plan. Its errors are shown as
- * notices of `run`.
+ * Returns the recording of this plan, or null until the recording reaches `untilUs`; the calling component then
+ * re-renders. Only one such run exists at a time, so all views must request the same plan. Errors are shown in
+ * `run.notice`.
  */
 export function getOtherRecording(run: RunStore, plan: Plan, untilUs: number): Recording | null {
   otherStore ??= createStore(run);

@@ -8,15 +8,15 @@ type Fields = Readonly<Record<string, unknown>>;
 const error = (message: string, fields: Fields = {}): Error => Object.assign(new Error(message), fields);
 const typeError = (message: string, cause?: unknown): Error => Object.assign(new TypeError(message), { cause });
 const mysql = (code: string, errno: number, sqlState = 'HY000'): Error =>
-  error('as it says', { code, errno, sqlState });
-const mongo = (code: number): Error => error('as it says', { name: 'MongoServerError', code });
-const grpc = (code: number, name: string, details = 'as it says'): Error =>
+  error('some message', { code, errno, sqlState });
+const mongo = (code: number): Error => error('some message', { name: 'MongoServerError', code });
+const grpc = (code: number, name: string, details = 'some message'): Error =>
   error(`${code} ${name}: ${details}`, { code, details, metadata: {} });
 const aws = (name: string, httpStatusCode: number, fields: Fields = {}): Error =>
-  error('as it says', { name, $fault: 'client', $metadata: { httpStatusCode, attempts: 1 }, ...fields });
+  error('some message', { name, $fault: 'client', $metadata: { httpStatusCode, attempts: 1 }, ...fields });
 const graphql = (...codes: unknown[]): Error =>
-  error('as it says', { response: { status: 200, errors: codes.map((code) => ({ extensions: { code } })) } });
-const store = (code: string, outcome: string, message = 'as it says'): Error =>
+  error('some message', { response: { status: 200, errors: codes.map((code) => ({ extensions: { code } })) } });
+const store = (code: string, outcome: string, message = 'some message'): Error =>
   error(message, { name: 'ClientError', code, outcome });
 const badJson = (): unknown => {
   try {
@@ -32,22 +32,22 @@ describe('an error after which the work may have been done', () => {
   const socket = error('other side closed', { name: 'SocketError', code: 'UND_ERR_SOCKET' });
   test.each<[string, unknown]>([
     ['fetch in Node', typeError('fetch failed', socket)],
-    ['fetch in Node, half an answer', typeError('terminated', socket)],
-    ['fetch in Node, a garbled answer', typeError('fetch failed', error('no HTTP', { name: 'HTTPParserError' }))],
+    ['fetch in Node, a truncated response', typeError('terminated', socket)],
+    ['fetch in Node, a garbled response', typeError('fetch failed', error('no HTTP', { name: 'HTTPParserError' }))],
     ['Chromium', typeError('Failed to fetch')],
-    ['Chromium, half an answer', typeError('network error')],
+    ['Chromium, a truncated response', typeError('network error')],
     ['Firefox', typeError('NetworkError when attempting to fetch resource.')],
-    ['Firefox, half an answer', typeError('Error in input stream')],
+    ['Firefox, a truncated response', typeError('Error in input stream')],
     ['Safari', typeError('Load failed')],
     ['Safari, connection lost', typeError('The network connection was lost.')],
     ['Deno', typeError('error sending request for url (http://a/): connection closed before message completed')],
     ['Bun', error('The socket connection was closed unexpectedly.', { code: 'ConnectionClosed' })],
     ['React Native', typeError('Network request failed')],
     ['node:http', error('socket hang up', { code: 'ECONNRESET' })],
-    ['node:http, a garbled answer', error('Parse Error: Expected HTTP/', { code: 'HPE_INVALID_CONSTANT' })],
+    ['node:http, a garbled response', error('Parse Error: Expected HTTP/', { code: 'HPE_INVALID_CONSTANT' })],
     ['axios in browsers', error('Network Error', { name: 'AxiosError', code: 'ERR_NETWORK' })],
     [
-      'axios, half an answer',
+      'axios, a truncated response',
       error('stream has been aborted', { code: 'ERR_BAD_RESPONSE', response: { status: 200 } }),
     ],
     ['got', error('wrong JSON', { name: 'ParseError', code: 'ERR_BODY_PARSE_FAILURE', response: { statusCode: 200 } })],
@@ -57,18 +57,18 @@ describe('an error after which the work may have been done', () => {
     ['mysql2', error('Connection lost: The server closed the connection.', { code: 'PROTOCOL_CONNECTION_LOST' })],
     ['ioredis', error('Connection is closed.')],
     ['ioredis, in a pipeline', error('Command aborted due to connection close', { name: 'AbortError' })],
-    ['ioredis, no answer', error('Command timed out')],
+    ['ioredis, no response', error('Command timed out')],
     ['mongodb while writing', error('unexpected error writing to socket', { name: 'MongoNetworkError' })],
     ['mongodb', error('connection 3 to 127.0.0.1:27017 closed', { name: 'MongoNetworkError' })],
     ['a page of HTML instead of JSON', badJson()],
     ['node-fetch, a page of HTML', error('invalid json response body at http://a/ reason: <', { name: 'FetchError' })],
     [
-      'an error three causes further in',
+      'an error nested three causes deep',
       error('a', { cause: error('b', { cause: error('c', { cause: resetError() }) }) }),
     ],
     ['one of several attempts', new AggregateError([refusedError(), resetError()], 'all failed')],
     ["a program's own 503 for a lost connection", Object.assign(status(503), { cause: resetError() })],
-    ['a timeout further in', error('no user', { cause: new ResilienceError('TIMEOUT', 'too late') })],
+    ['a wrapped timeout', error('no user', { cause: new ResilienceError('TIMEOUT', 'too late') })],
     ['an abort by AbortSignal.timeout', error('aborted', { name: 'AbortError', cause: { name: 'TimeoutError' } })],
     ['gRPC INTERNAL', grpc(13, 'INTERNAL')],
     ['gRPC UNKNOWN', grpc(2, 'UNKNOWN')],
@@ -76,9 +76,9 @@ describe('an error after which the work may have been done', () => {
     ['GraphQL, a resolver that failed', graphql('BAD_USER_INPUT', 'INTERNAL_SERVER_ERROR')],
     ['GraphQL, an error without a code', graphql(undefined)],
     ['AWS', aws('InternalServerError', 500, { $fault: 'server' })],
-    ['a status in the text: 504', error('HTTP error! status: 504')],
-    ['a status in the text: 500', error('Request failed with status code 500')],
-    ['a status in the text: 502', error('502 Bad Gateway')],
+    ['a status in the message: 504', error('HTTP error! status: 504')],
+    ['a status in the message: 500', error('Request failed with status code 500')],
+    ['a status in the message: 502', error('502 Bad Gateway')],
     ["Polder's client", store('Timeout', 'unknown')],
     [
       "Polder's client, aborted by AbortSignal.timeout",
@@ -108,7 +108,7 @@ test.each<[string, unknown]>([
   ['mongodb', error('connect ECONNREFUSED 127.0.0.1:1', { name: 'MongoServerSelectionError', cause: refusedError() })],
   ['PostgreSQL with too many clients', error('sorry, too many clients already', { code: '53300' })],
   ['a write on a replica of PostgreSQL', error('cannot execute INSERT', { code: '25006' })],
-  ['MySQL with too many connections of a user', mysql('ER_TOO_MANY_USER_CONNECTIONS', 1_203, '42000')],
+  ['MySQL with too many connections for one user', mysql('ER_TOO_MANY_USER_CONNECTIONS', 1_203, '42000')],
   ["MariaDB's client without a free connection", mysql('ER_GET_CONNECTION_TIMEOUT', 45_028)],
   [
     'grpc-js',
@@ -123,7 +123,7 @@ test.each<[string, unknown]>([
 
 test.each<[string, unknown]>([
   ['PostgreSQL', error('duplicate key value', { code: '23505', severity: 'ERROR' })],
-  ['an ORM around it', error('Failed query', { cause: error('duplicate key value', { code: '23505' }) })],
+  ['PostgreSQL, wrapped by an ORM', error('Failed query', { cause: error('duplicate key value', { code: '23505' }) })],
   ['MySQL', error('Duplicate entry', { code: 'ER_DUP_ENTRY', errno: 1_062, sqlState: '23000' })],
   ['SQL Server', error('Violation of UNIQUE KEY', { code: 'EREQUEST', number: 2_627, class: 14 })],
   ['Oracle', error('unique constraint violated', { code: 'ORA-00001' })],
@@ -133,12 +133,12 @@ test.each<[string, unknown]>([
   ['Redis', error('WRONGTYPE Operation against a key', { name: 'ReplyError' })],
   ['Prisma', error('Unique constraint failed', { code: 'P2002' })],
   ['MySQL, a violated CHECK', mysql('ER_CHECK_CONSTRAINT_VIOLATED', 3_819)],
-  ['MySQL, a text for a number', mysql('ER_TRUNCATED_WRONG_VALUE_FOR_FIELD', 1_366)],
+  ['MySQL, a string instead of a number', mysql('ER_TRUNCATED_WRONG_VALUE_FOR_FIELD', 1_366)],
   ['MySQL, no value', mysql('ER_NO_DEFAULT_FOR_FIELD', 1_364)],
-  ['MongoDB, a wrong regular expression', mongo(51_091)],
+  ['MongoDB, an invalid regular expression', mongo(51_091)],
   ['MongoDB, a rejected document', mongo(121)],
   ['Oracle, a violated CHECK', error('check constraint violated', { code: 'ORA-02290' })],
-  ['Oracle, what is no date', error('not a valid month', { code: 'ORA-01843' })],
+  ['Oracle, an invalid date', error('not a valid month', { code: 'ORA-01843' })],
   ['SQLite, a violated CHECK', error('CHECK constraint failed', { code: 'SQLITE_CONSTRAINT_CHECK' })],
   ['Mongoose', error('Path `name` is required', { name: 'ValidationError', _message: 'User validation failed' })],
 ])("a statement that the database rejects is the caller's fault: %s", (_, thrown) => {
@@ -157,7 +157,7 @@ test.each<[string, unknown]>([
   ['GraphQL', graphql('BAD_USER_INPUT')],
   ['GitHub', error('no', { response: { status: 200, errors: [{ type: 'NOT_FOUND', path: ['user'] }] } })],
   ['Google', error('No such object', { code: 404, errors: [{ reason: 'notFound' }] })],
-  ['a status in the text', error('HTTP error! status: 404')],
+  ['a status in the message', error('HTTP error! status: 404')],
   ["Polder's client, a value that is too large", store('TooLarge', 'notApplied')],
 ])("a rejected request is the caller's fault, and does not count against the target: %s", (_, thrown) => {
   expect(classifyThrown(thrown)).toBe('client');
@@ -177,7 +177,7 @@ test.each<[string, unknown]>([
   ['gRPC', grpc(10, 'ABORTED')],
   ['DynamoDB', aws('TransactionCanceledException', 400, { CancellationReasons: [{ Code: 'TransactionConflict' }] })],
   [
-    "Polder's client, a lock that somebody else has",
+    "Polder's client, a contended lock",
     Object.assign(store('Timeout', 'notApplied'), { isContended: true }),
   ],
 ])('a conflict is retryable, and does not count against the target: %s', (_, thrown) => {
@@ -191,7 +191,7 @@ test.each<[string, unknown]>([
   ['AWS', aws('ThrottlingException', 400)],
   ['GraphQL', graphql('THROTTLED')],
   ["Polder's client", store('TooManyRequests', 'notApplied')],
-  ['an error around one', error('no user', { cause: status(429) })],
+  ['a wrapped 429', error('no user', { cause: status(429) })],
 ])('rate limiting is retryable, and does not count against the target: %s', (_, thrown) => {
   expect(classifyThrown(thrown)).toBe('limited');
   expect(countsAgainstTarget(thrown)).toBe(false);
@@ -200,26 +200,26 @@ test.each<[string, unknown]>([
 test.each<[string, unknown]>([
   ['gRPC', grpc(1, 'CANCELLED')],
   ["Polder's client", store('Aborted', 'unknown')],
-  ["Polder's client after its end", store('Closed', 'notApplied')],
+  ["Polder's client after it was closed", store('Closed', 'notApplied')],
 ])('a cancelled call does not count against the target: %s', (_, thrown) => {
   expect(classifyThrown(thrown)).toBe('aborted');
   expect(countsAgainstTarget(thrown)).toBe(false);
 });
 
 test.each<[string, unknown]>([
-  ['nothing known', error('the backend failed')],
-  ['no connection was lost', error('no connection')],
-  ['a full disk of PostgreSQL', error('could not extend file', { code: '53100' })],
-  ['a full disk of MySQL', mysql('ER_DISK_FULL', 1_021)],
-  ['a number that is no status', error('received 450 of 500 bytes')],
+  ['an unrecognised error', error('the backend failed')],
+  ['a message that merely mentions a connection', error('no connection')],
+  ['PostgreSQL, a full disk', error('could not extend file', { code: '53100' })],
+  ['MySQL, a full disk', mysql('ER_DISK_FULL', 1_021)],
+  ['a number that is not a status', error('received 450 of 500 bytes')],
   [
-    'an answer that has another form than expected',
+    'a response with an unexpected shape',
     error('Required', { name: 'ZodError', errors: [{ path: ['id'] }] }),
   ],
   [
     'an error that is its own cause',
     (() => {
-      const cyclic = error('a ring');
+      const cyclic = error('cyclic');
       return Object.assign(cyclic, { cause: cyclic });
     })(),
   ],

@@ -11,7 +11,7 @@ interface ClassTraits {
   readonly retry: boolean;
   /** Whether the work may have been executed, so that only idempotent work is retried. */
   readonly ambiguous: boolean;
-  /** What the outcome says about the target's health. */
+  /** What the outcome says about the target's health. `nothing` means that it is no evidence either way. */
   readonly target: 'works' | 'fails' | 'nothing';
 }
 
@@ -21,7 +21,7 @@ const createTraits = (retry: boolean, ambiguous: boolean, target: ClassTraits['t
   target,
 });
 
-/** The classes of outcomes. All policies decide by this table. */
+/** The classes of outcomes. All policies base their decisions on this table. */
 const TRAITS = {
   success: createTraits(false, false, 'works'),
   /** The target was unreachable, or rejected the call because it is overloaded. */
@@ -191,7 +191,7 @@ const VERDICTS = { works: 'success', fails: 'failure', nothing: 'ignored' } as c
  */
 export function getVerdict(call: Call, depth: number, on: OutcomePredicate | undefined): Verdict {
   if (!call.ok && call.cancelledOutside(depth)) {
-    // Of all outer cancellations, only a timeout while the target was working counts against the target.
+    // An outer cancellation counts against the target only if it is a timeout that fired after the work had started.
     const timedOut = isResilienceError(call.error) && call.error.code === 'TIMEOUT';
     return timedOut && call.hasStarted ? 'failure' : 'ignored';
   }

@@ -137,7 +137,7 @@ export function mentionsLostConnection(text: string, isBug: boolean): boolean {
   return FETCH_FAILED.test(text) || (!isBug && LOST_TEXT.test(text));
 }
 
-/** Codes of requests and redirects that undici's `fetch` rejects. It reports them like network errors. */
+/** Error codes for invalid requests and redirects, which undici's `fetch` reports as if they were network errors. */
 const INVALID_REQUEST_CODE = /^UND_ERR_(INVALID_ARG|NOT_SUPPORTED|REQ_CONTENT_LENGTH_MISMATCH)$/;
 const INVALID_REQUEST_TEXT =
   /^(unknown scheme|bad port|unexpected redirect|not implemented|about scheme|invalid method)/;

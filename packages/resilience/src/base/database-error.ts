@@ -66,13 +66,13 @@ function classifySqlState(state: string, errno: unknown): OutcomeClass | undefin
 /** MySQL and MariaDB errors that their SQLSTATE does not distinguish. */
 const MYSQL: ReadonlyMap<number, OutcomeClass> = new Map([
   [1_020, 'conflict'], // the row has changed since it was read
-  [1_203, 'refused'], // too many connections of this user
+  [1_203, 'refused'], // too many connections for this user
   [1_205, 'conflict'], // waited too long for a lock
-  [1_226, 'limited'], // too many calls of this user
+  [1_226, 'limited'], // too many queries from this user
   [1_290, 'refused'], // read-only, after the leader changed
   [1_836, 'refused'],
-  [3_572, 'conflict'], // NOWAIT, and somebody has the lock
-  [45_028, 'refused'], // the pool of MariaDB's client has no connection
+  [3_572, 'conflict'], // NOWAIT, and the lock is held
+  [45_028, 'refused'], // the MariaDB client's pool has no free connection
 ]);
 
 /** Server faults: corrupt tables, full disks, out of memory, lost threads, interrupted statements. */

@@ -5,9 +5,9 @@ test('a listener that throws or rejects is counted, and the others are still cal
   const listeners = new Listeners<string>();
   const seen: string[] = [];
   listeners.subscribe(() => {
-    throw new Error('mine');
+    throw new Error('listener failed');
   });
-  const report = (): unknown => Promise.reject(new Error('the metrics server is away'));
+  const report = (): unknown => Promise.reject(new Error('the metrics server is down'));
   listeners.subscribe(report);
   listeners.subscribe((event) => void seen.push(event));
   listeners.emit('retry');

@@ -1,8 +1,8 @@
 import { checkUsage } from './options.ts';
 
 /**
- * A handle that undoes a subscription or an isolation. Releasing is idempotent, and `using` does it at the end of the
- * block.
+ * A handle that ends a subscription or undoes `isolate()`. `release` is idempotent, and a `using` declaration calls it
+ * at the end of the block.
  */
 export interface Hold extends Disposable {
   release(): void;
@@ -23,6 +23,7 @@ export class Listeners<Event> {
   #listeners: readonly ((event: Event) => void)[] = [];
   #thrown = 0;
 
+  /** Whether there is at least one listener. */
   get any(): boolean {
     return this.#listeners.length > 0;
   }

@@ -71,7 +71,7 @@ test.each([
   ['fallback', 'when', [() => 1, { when: 5 }]],
   ['staleCache', 'ttl', [{ ttl: 5 }]],
   ['coalesce', 'key', [{ key: 'a' }]],
-])('%s rejects a wrong %s (%#)', (policy, option, options) => {
+])('%s rejects an invalid %s (%#)', (policy, option, options) => {
   expect(() => factories[policy]?.(...options)).toThrow(
     expect.objectContaining({ code: 'MISCONFIGURED', message: expect.stringMatching(`\\b${option}\\b`) }),
   );
@@ -86,7 +86,7 @@ test('an adaptive limit starts within its configured bounds', () => {
   expect(policies.adaptiveLimit({ min: 2_000 }).inspect()).toMatchObject({ limit: 2_000 });
 });
 
-test('least and most still work as aliases of min and max, but not together with them', () => {
+test('"least" and "most" work as aliases of "min" and "max", but cannot be combined with them', () => {
   expect(policies.adaptiveLimit({ most: 10 }).inspect()).toMatchObject({ limit: 10 });
   expect(policies.adaptiveLimit({ least: 2_000 }).inspect()).toMatchObject({ limit: 2_000 });
   expect(() => policies.adaptiveLimit({ most: 10, max: 10 })).toThrow('Both max and its deprecated alias most');

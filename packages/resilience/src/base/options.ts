@@ -50,7 +50,7 @@ export function formatValue(value: unknown): string {
   return typeof value === 'object' && value !== null ? 'an object' : String(value);
 }
 
-/** Maps each option of a policy to its default, or to undefined if it has none or a computed one. */
+/** Maps each option of a policy to its default, or to undefined if the default is computed or there is none. */
 export type DefaultsOf<Options> = {
   readonly [Name in Exclude<keyof Options, 'name' | 'runtime' | keyof typeof ALIASES>]-?: Options[Name] | undefined;
 };
@@ -177,7 +177,7 @@ export function checkOneOf<Value extends string | boolean>(
   throw invalidOption(option, value, `one of ${values.join(', ')}`);
 }
 
-/** Throws MISCONFIGURED unless the value is a policy, and not for example the options of one. */
+/** Throws MISCONFIGURED unless the value is a policy, rather than, say, an options object. */
 export function checkPolicy(value: unknown, option: string): void {
   const { run, at, inspect } = (value ?? {}) as Readonly<Record<string, unknown>>;
   if ([run, at, inspect].every((method) => typeof method === 'function')) return;

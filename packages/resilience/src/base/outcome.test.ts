@@ -4,7 +4,7 @@ import { anError, VirtualPlatform } from '../testing/support.test-support.ts';
 import { classify } from './classify.ts';
 import { isResilienceError, ResilienceError } from './outcome.ts';
 
-test('errors of another copy of the package are recognised', async () => {
+test('errors from another copy of the package are recognised', async () => {
   const other: typeof import('./outcome.ts') = await import(new URL('outcome.ts?copy', import.meta.url).href);
   expect(other.ResilienceError).not.toBe(ResilienceError);
   for (const thrown of [true, false]) {

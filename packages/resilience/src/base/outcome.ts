@@ -59,7 +59,7 @@ class PolicyError<Code extends ResilienceCode> extends Error {
     });
   }
 
-  /** So that `instanceof ResilienceError` also recognises errors of another copy of this package. */
+  /** Makes `instanceof ResilienceError` also recognise errors from another copy of this package. */
   static override [Symbol.hasInstance](value: unknown): boolean {
     // Subclasses inherit this method, and need the ordinary prototype check.
     return this === PolicyError
@@ -95,8 +95,8 @@ export function isResilienceError(error: unknown): error is ResilienceError {
 }
 
 /**
- * Creates the error for a rejected call. If it will be returned by `tryRun` rather than thrown, it gets no stack trace:
- * capturing one is nine tenths of an error's cost.
+ * Creates the error for a rejected call. An error that `tryRun` returns rather than throws gets no stack trace, because
+ * capturing the trace is 90% of an error's cost.
  */
 export function createRejection<Code extends ResilienceCode>(
   code: Code,

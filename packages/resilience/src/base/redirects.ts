@@ -1,7 +1,7 @@
 /**
- * Detects redirects. HTTP clients follow them, so "connection refused" or a 429 may come from the second request, after
- * a POST was executed. The error does not show this, but Node's diagnostics channels for undici and `node:http` do.
- * They do not identify the caller, so a redirect makes every attempt in flight ambiguous.
+ * Detects redirects. HTTP clients follow redirects, so "connection refused" or a 429 may come from the second request,
+ * after a POST was executed. The error does not show this, but Node's diagnostics channels for undici and `node:http`
+ * do. The channels do not identify the caller, so one redirect makes every attempt in flight ambiguous.
  */
 import { type Context, lastAttemptSerial } from '../pipeline/context.ts';
 import type { Outcome } from './outcome.ts';
@@ -23,7 +23,10 @@ let channels: DiagnosticsChannels | null | undefined;
 /** The serial number of the newest attempt at the time when a request with an unsafe method was last redirected. */
 let redirectedAtSerial = -1;
 
-/** Starts observing redirects. Call it before starting any attempt that will be passed to `mayFollowRedirect`. */
+/**
+ * Starts observing redirects. Must be called before starting any attempt that will be passed to
+ * `mayHaveBeenRedirected`.
+ */
 export function observeRedirects(): void {
   if (channels !== undefined) return;
   const { process } = globalThis as { process?: { getBuiltinModule?(name: string): DiagnosticsChannels | undefined } };
@@ -38,8 +41,8 @@ function onResponse({ request, response }: Exchange): void {
 }
 
 /**
- * Whether the attempt may have followed a redirect of a request with an unsafe method, which the first server may have
- * executed.
+ * Whether the attempt may have sent a request with an unsafe method that was redirected. The first server may have
+ * executed such a request.
  */
 export function mayFollowRedirect(attempt: Context, outcome: Outcome<unknown>): boolean {
   if (channels !== null) return redirectedAtSerial >= attempt.serial;

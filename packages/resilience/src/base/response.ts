@@ -6,8 +6,8 @@ import { isResilienceError, type Outcome } from './outcome.ts';
 /** Helpers for HTTP responses: sharing one among callers, discarding one unread, and reading Retry-After. */
 
 /**
- * Returns the status if the value is an HTTP response with 5xx, 408, 425 or 429. Only a `Response` of any `fetch`, a
- * response of undici, or an `IncomingMessage` counts: the `status` of another object may mean something else.
+ * Returns the status if the value is an HTTP response with 5xx, 408, 425 or 429. Only a fetch `Response`, an undici
+ * response or an `IncomingMessage` counts, because `status` may mean something else on other objects.
  */
 export function getFailedStatus(value: unknown): number | undefined {
   if (typeof value !== 'object' || value === null) return undefined;
@@ -22,7 +22,7 @@ function isResponse(value: unknown): boolean {
 
 // ── sharing a response ─────────────────────────────────────────────────────────────────────────────────────────
 
-/** The part of `Response` that is used here, which every library's version has. */
+/** The subset of `Response` that is used here. Every fetch implementation provides it. */
 export interface UnreadResponse {
   readonly status: number;
   readonly statusText: string;
@@ -83,7 +83,7 @@ function release(body: unknown): void {
     // `cancel` rejects if somebody, such as a listener, is reading the body.
     void Promise.resolve(cancel.call(body)).catch(() => {});
   } else if (typeof pipe === 'function' && typeof on === 'function' && typeof destroy === 'function') {
-    // Some streams emit an error when they are destroyed, which would end the process without a listener.
+    // Some streams emit an error when destroyed. Without a listener, that error would crash the process.
     on.call(body, 'error', () => {});
     destroy.call(body);
   }
@@ -106,7 +106,7 @@ export function retryAfterOf(
 ): number | undefined {
   checkOutcome(outcome, 'retryAfterOf');
   let subject = outcome.ok ? outcome.value : outcome.error;
-  // Programs wrap the errors of their clients, so follow the causes.
+  // Applications often wrap their HTTP client's errors, so follow the cause chain.
   for (let link = 0; link < MAX_CAUSES; link++) {
     const afterMs = readRetryAfter(subject, platform);
     const cause = outcome.ok ? undefined : (subject as { cause?: unknown } | null | undefined)?.cause;

@@ -160,7 +160,8 @@ const GRAPHQL_CLASSES: readonly (readonly [RegExp, OutcomeClass])[] = [
 ];
 
 /**
- * GraphQL responds with 200 even if resolvers failed. Its errors may carry codes; one without a code is inconclusive.
+ * GraphQL responds with 200 even if resolvers failed, so classify by error code. An error without a code is
+ * inconclusive.
  */
 function classifyGraphql(error: object): OutcomeClass | undefined {
   const { response, graphQLErrors, name, errors } = error as Fields;

@@ -1,4 +1,4 @@
-/** Tests the breaker's state machine exhaustively on short paths, and with random long ones. */
+/** Tests the breaker's state machine exhaustively on short paths, and on random long paths. */
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { Verdict } from '../base/classify.ts';
@@ -68,8 +68,8 @@ class Explorer {
       const after = this.core.retryAfterMs(this.now);
       const permit = this.core.decide(this.now);
       if (permit === NO_PERMIT) {
-        if (before.state === 'closed') throw new Error('a closed breaker refused');
-        if (before.state === 'open' && after === 0) throw new Error('refused, though it said to come back now');
+        if (before.state === 'closed') throw new Error('a closed breaker rejected a call');
+        if (before.state === 'open' && after === 0) throw new Error('rejected a call although retryAfterMs was 0');
       } else {
         if (before.state === 'open' && after > 0) throw new Error('an open breaker let a call through');
         this.open.push({ permit, takenMs: this.now, state: this.core.state, epoch: this.epoch });
@@ -81,7 +81,7 @@ class Explorer {
       const unchanged = this.core.state === before.state && this.core.failures(this.now) === before.failures;
       // P11, P10: a result from an earlier epoch, or an ignored one, changes nothing.
       if ((ended.epoch !== before.epoch || step.verdict === 'ignored') && !unchanged)
-        throw new Error('it decided something');
+        throw new Error('a stale or ignored result changed the state');
     }
     this.check();
   }
@@ -94,7 +94,7 @@ class Explorer {
         permit.takenMs + this.rules.probeForMs > this.now,
     );
     if (this.core.state === 'half-open' && probing.length > this.rules.probes) throw new Error('too many probes');
-    if (this.core.retryAfterMs(this.now) < 0) throw new Error('come back in the past');
+    if (this.core.retryAfterMs(this.now) < 0) throw new Error('retryAfterMs is negative');
     for (const { from, to } of this.changes) {
       if (from === to || (from === 'closed' && to === 'half-open')) throw new Error(`${from} to ${to}`);
     }
@@ -103,9 +103,9 @@ class Explorer {
 
 describe('the breaker, exhaustively', () => {
   test.each([
-    ['two in a row, two probes', {}],
-    ['one failure, one of two probes enough', { consecutiveFailures: 1, successes: 1 }],
-    ['a rate of the last three', { consecutiveFailures: Infinity, failureRate: 0.5, minimumCalls: 2 }],
+    ['two consecutive failures, two probes', {}],
+    ['one failure, one of two probes must succeed', { consecutiveFailures: 1, successes: 1 }],
+    ['a failure rate over three calls', { consecutiveFailures: Infinity, failureRate: 0.5, minimumCalls: 2 }],
   ] as const)('P8, P10, P11: keeps its invariants on every path of 6 steps: %s', (_, overrides) => {
     let paths = 0;
     const reached = new Set<string>();

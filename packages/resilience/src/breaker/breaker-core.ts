@@ -26,17 +26,17 @@ export interface BreakerRules {
   /** Opens when this fraction of the window's calls fails. A value above 1 disables it. */
   readonly failureRate: number;
   /**
-   * Minimum number of calls in the window before the rates apply. With fewer, this many consecutive failed or slow
-   * calls open the breaker.
+   * Minimum number of calls in the window before the rates apply. While the window holds fewer, `minimumCalls`
+   * consecutive failed or slow calls open the breaker.
    */
   readonly minimumCalls: number;
-  /** The latency from which a call counts as slow. Infinity disables it. */
+  /** A call that takes at least this long counts as slow. Infinity disables slow-call detection. */
   readonly slowAfterMs: number;
   readonly slowRate: number;
   readonly openForMs: number;
-  /** Each reopening doubles the open time, up to this. */
+  /** The maximum open time. The open time doubles each time the breaker reopens. */
   readonly maxOpenForMs: number;
-  /** Extends the open time by a random fraction of up to this, so that a fleet does not probe in lockstep. */
+  /** Maximum jitter, as a fraction of the open time. It keeps a fleet from probing in lockstep. */
   readonly jitter: number;
   /** The number of probe calls admitted while half-open. */
   readonly probes: number;
@@ -65,9 +65,10 @@ export interface BreakerChange {
 export interface BreakerSnapshot {
   readonly version: 1;
   readonly state: BreakerState;
+  /** How many times the breaker has opened since it was last closed. */
   readonly openings: number;
   readonly remainingMs: number;
-  /** While closed, the consecutive failures. Otherwise the failures that keep it open. */
+  /** While closed, the consecutive failures. Otherwise the failures that opened the breaker, plus the failed probes. */
   readonly consecutive: number;
 }
 
@@ -107,9 +108,9 @@ export class BreakerCore {
   #epoch = 0;
   #consecutive = 0;
   #consecutiveSlow = 0;
-  /** While not closed: the failures that opened it, and the probes that failed since. */
+  /** While not closed: the failures that opened the breaker, plus the probes that have failed since. */
   #failuresWhileOpen = 0;
-  /** How often it has opened since it was last closed. */
+  /** How many times the breaker has opened since it was last closed. */
   #openings = 0;
   #openUntilMs = 0;
   #probes: Probe[] = [];
@@ -133,6 +134,7 @@ export class BreakerCore {
     return this.#state;
   }
 
+  /** The number of rejected calls. */
   get refused(): number {
     return this.#rejectedCount;
   }
@@ -142,8 +144,8 @@ export class BreakerCore {
   }
 
   /**
-   * While closed, the consecutive failures or those in the window. Otherwise the failures that opened it, plus the
-   * failed probes.
+   * Returns the failure count. While closed, it is the consecutive failures or the failures in the window. Otherwise it
+   * is the failures that opened the breaker, plus the failed probes.
    */
   failures(now: number): number {
     if (this.#state !== 'closed') return this.#failuresWhileOpen;
@@ -231,7 +233,7 @@ export class BreakerCore {
     };
   }
 
-  /** Restores a snapshot. It has no probes in flight, so half-open is restored as open with no time remaining. */
+  /** Restores a snapshot. Probes are not saved, so half-open is restored as open with no time remaining. */
   hydrate(now: number, snapshot: BreakerSnapshot): void {
     this.#clearCounts();
     this.#epoch = ++this.#serial;

@@ -30,7 +30,7 @@ async function setUpOpen(options: BreakerOptions = { consecutiveFailures: 1 }) {
 }
 
 describe('a closed breaker', () => {
-  test('P4, S12: with a threshold of five, four failures, a success and a failure leave it closed', async () => {
+  test('P4, S12: a success resets the count of consecutive failures', async () => {
     const { guard, succeed, fail } = setUp({ consecutiveFailures: 5 });
     for (let call = 0; call < 4; call++) await fail();
     await succeed();
@@ -234,7 +234,7 @@ describe('an open breaker', () => {
     expect(await firstOpenMs({ maxOpenFor: '2s' })).toBe(2_000);
   });
 
-  test('calls succeed again within a minute after an outage of a quarter of an hour', async () => {
+  test('calls resume within a minute of recovery from a 15-minute outage', async () => {
     const clock = new VirtualPlatform();
     const guard = breaker({ failureRate: 0.5, runtime: clock.runtime });
     const callUntil = async (ms: number, work: () => unknown): Promise<boolean> => {
@@ -263,9 +263,9 @@ describe('the cause of a rejected retry', () => {
   const failWithExpiredPassword = () => Promise.reject(new Error('password expired'));
 
   test.each([
-    ['in one frame', (runtime: Runtime) => fallback(() => null, { runtime, on: () => false })],
+    ['with a fallback in between', (runtime: Runtime) => fallback(() => null, { runtime, on: () => false })],
     [
-      'also if a policy between them runs work on its own',
+      'with a hedge in between, which runs the work itself',
       (runtime: Runtime) => hedge({ runtime, after: '1h', idempotent: true }),
     ],
   ])('is the same call’s previous failure, never another call’s: %s', async (_, between) => {
@@ -331,7 +331,7 @@ describe('a half-open breaker', () => {
     expect(guard.state.state).toBe('closed');
   });
 
-  test('P8, S12: admits exactly the allowed probes of 1,000 callers, and gives the rest retryAfterMs', async () => {
+  test('P8, S12: admits only the allowed probes out of 1,000 calls, and gives the rest retryAfterMs', async () => {
     const { clock, guard } = await setUpHalfOpen({ consecutiveFailures: 1, probes: 3 });
     const work = new Deferred<number>();
     let reached = 0;
@@ -581,7 +581,7 @@ test.each<BreakerOptions>([
   { consecutiveFailures: 5 },
   { failureRate: 0.5, minimumCalls: 5 },
   { failureRate: 1, calls: 5 },
-])('with %j, the failures are reported until the breaker closes, also after a restart', async (options) => {
+])('with %j, the failures are reported until the breaker closes, even after a restart', async (options) => {
   const { clock, guard, succeed, fail } = setUp({ probes: 2, ...options });
   for (let call = 0; call < 7; call++) await fail();
   await clock.advance(60_000);

@@ -28,14 +28,14 @@ import {
 import { CountWindow, TimeWindow, type Window } from './window.ts';
 
 export interface SlowCalls {
-  /** The latency from which a call counts as slow. */
+  /** A call that takes at least this long counts as slow. */
   readonly after: Duration;
   /** Opens when this fraction of the calls is slow. */
   readonly rate: number;
 }
 
 interface AnyBreakerOptions extends PolicyOptions {
-  /** Opens after this many consecutive failures. Every breaker needs this, `failureRate` or `slow`. */
+  /** Opens after N consecutive failures. One of `consecutiveFailures`, `failureRate` and `slow` is required. */
   readonly consecutiveFailures?: number;
   /** Opens when this fraction of the calls fails. */
   readonly failureRate?: number;
@@ -43,11 +43,12 @@ interface AnyBreakerOptions extends PolicyOptions {
   readonly slow?: SlowCalls;
   /** The length of the sliding time window for the rates. Default: 30s. */
   readonly window?: Duration;
-  /** Computes the rates over the last this many calls, instead of over a time window. */
+  /** Computes the rates over the last N calls, instead of over a time window. */
   readonly calls?: number;
   /**
-   * Minimum number of calls in the window before the rates apply. With fewer, this many consecutive failed (or slow)
-   * calls open the breaker, however far apart. Default: 10, or `calls` if that is less.
+   * Minimum number of calls in the window before the rates apply. While the window holds fewer, `minimumCalls`
+   * consecutive failed (or slow) calls open the breaker, however far apart they are. Default: 10, or `calls` if that is
+   * less.
    */
   readonly minimumCalls?: number;
   /**
@@ -55,9 +56,9 @@ interface AnyBreakerOptions extends PolicyOptions {
    * shorter `maxOpenFor`.
    */
   readonly openFor?: Duration;
-  /** The maximum time that it stays open. Default: 10 times `openFor`. */
+  /** The maximum time that the breaker stays open. Default: 10 times `openFor`. */
   readonly maxOpenFor?: Duration;
-  /** Extends the open time by a random fraction of up to this. Default: 0.2. */
+  /** Maximum jitter added to the open time, as a fraction of that time. Default: 0.2. */
   readonly jitter?: number;
   /** The number of probe calls admitted while half-open. Default: 1. */
   readonly probes?: number;
@@ -68,8 +69,8 @@ interface AnyBreakerOptions extends PolicyOptions {
    */
   readonly probeFor?: Duration;
   /**
-   * Selects the outcomes that count as failures. Default: errors for which `isTargetFailure` holds, and no returned
-   * value.
+   * Selects the outcomes that count as failures. Default: errors for which `isTargetFailure` holds; returned values
+   * never count.
    */
   readonly on?: OutcomePredicate;
   /** `metrics-only` tracks its state but rejects no call; `forced-closed` never opens. Default: enforcing. */
@@ -118,14 +119,17 @@ export const BREAKER_DEFAULTS = {
 export interface BreakerInspection extends Readonly<Record<string, unknown>> {
   readonly state: BreakerState | 'isolated';
   /**
-   * While closed, the consecutive failures or those in the window. Otherwise the failures that opened it, plus the
-   * failed probes.
+   * While closed, the consecutive failures or the failures in the window. Otherwise the failures that opened the
+   * breaker, plus the failed probes.
    */
   readonly failures: number;
-  /** The number of consecutive failures, or the failure rate, that opens it. Null if only slow calls do. */
+  /**
+   * The number of consecutive failures, or the failure rate, that opens the breaker. Null if only slow calls open it.
+   */
   readonly threshold: number | null;
   readonly lastFailure: { readonly error: unknown; readonly agoMs: number } | null;
   readonly retryAfterMs: number;
+  /** The number of rejected calls. */
   readonly refused: number;
 }
 
@@ -208,7 +212,7 @@ export class Breaker extends Policy {
     return this.#on !== undefined;
   }
 
-  /** @internal */
+  /** @internal Returns the call's verdict, and remembers the last failure. */
   judge(call: Call, depth: number): Verdict {
     const verdict = getVerdict(call, depth, this.#on);
     if (verdict === 'failure') this.#lastFailure = call.ok ? call.value : call.error;

@@ -7,7 +7,7 @@ import type { BreakerChange } from './breaker-core.ts';
 export interface BreakerVote {
   /** Identifies the process. Each observer counts once, however often it votes. */
   readonly observer: string;
-  /** Grows with each vote of an observer. */
+  /** Increases with each vote that the observer casts. */
   readonly sequence: number;
   /** The vote's remaining lifetime. */
   readonly forMs: number;
@@ -29,8 +29,8 @@ interface VotingOptions {
   /** A unique name for this process. */
   readonly observer: string;
   /**
-   * The number of votes that opens every observer's breaker. At least 2, so that one faulty observer opens only its
-   * own.
+   * The number of votes that opens every observer's breaker. At least 2, so that one faulty observer opens only its own
+   * breaker.
    */
   readonly quorum: number;
 }

@@ -52,7 +52,7 @@ export class CountWindow implements Window {
 
 const BUCKETS = 10;
 
-/** The calls of the last `durationMs`, in ten buckets. */
+/** The calls made in the last `durationMs`, counted in ten buckets. */
 export class TimeWindow implements Window {
   readonly timed = true;
   readonly #bucketMs: number;

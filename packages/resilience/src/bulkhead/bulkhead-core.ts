@@ -6,7 +6,7 @@ export interface Waiting {
   readonly priority: number;
   /** Called when the call gets a slot. */
   admitted(): void;
-  /** Called when a call of higher priority evicts it from the queue. */
+  /** Called when a higher-priority call evicts this call from the queue. */
   displaced(): void;
 }
 

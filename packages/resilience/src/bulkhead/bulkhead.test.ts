@@ -79,7 +79,7 @@ describe('a bulkhead', () => {
     expect(started).toEqual(['running', 'next']);
   });
 
-  test('queues no call longer than queueFor', async () => {
+  test('rejects a call that has been queued for queueFor', async () => {
     const { clock, limit, start } = setUp({ limit: 1, queue: 5, queueFor: '2s' });
     start('running');
     const queued = start('queued');
@@ -91,7 +91,7 @@ describe('a bulkhead', () => {
     expect(clock.pending).toBe(0);
   });
 
-  test('P15, P21: a caller that aborts just as it gets a slot releases it without running', async () => {
+  test('P15, P21: a call aborted just as it gets a slot releases the slot without running', async () => {
     const { clock, limit, start, started } = setUp({ limit: 1, queue: 1 });
     start('running');
     const controller = new AbortController();

@@ -50,7 +50,7 @@ export class Bulkhead extends Policy {
 }
 
 /**
- * Limits the number of concurrent calls. A slot is held until the work settles, even if its caller has abandoned it.
+ * Limits the number of concurrent calls. A slot is held until the work settles, even if the caller has stopped waiting.
  */
 export function bulkhead(options: number | BulkheadOptions): Bulkhead {
   return new Bulkhead(typeof options === 'object' ? options : { limit: options });

@@ -72,7 +72,7 @@ describe('coalescing', () => {
     expect(late).toMatchObject({ state: 'ok', value: 'ann' });
   });
 
-  test('the work is aborted even if it triggered its only caller’s abort itself', async () => {
+  test('the work is aborted even if the work itself aborts its only caller’s signal', async () => {
     const { shared } = setUp();
     const controller = new AbortController();
     let signal: AbortSignal | undefined;
@@ -106,9 +106,9 @@ describe('coalescing', () => {
   test('a truncated body is an error for all callers', async () => {
     const { shared } = setUp();
     const work = async () =>
-      new Response(new ReadableStream({ pull: (controller) => controller.error(new Error('broken off')) }));
+      new Response(new ReadableStream({ pull: (controller) => controller.error(new Error('truncated')) }));
     const outcomes = await Promise.all([1, 2].map(() => shared.tryRun(work, { key: 'a' })));
-    expect(outcomes).toMatchObject(Array(2).fill({ ok: false, error: { message: 'broken off' } }));
+    expect(outcomes).toMatchObject(Array(2).fill({ ok: false, error: { message: 'truncated' } }));
   });
 
   test('all callers share one sequence of retries', async () => {

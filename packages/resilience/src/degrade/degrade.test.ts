@@ -32,13 +32,13 @@ describe('a fallback', () => {
     });
     const broken = pipeline(
       'broken',
-      fallback(() => Promise.reject(new Error('no copy either')), { runtime }),
+      fallback(() => Promise.reject(new Error('fallback failed')), { runtime }),
     );
-    await expect(broken.run(() => Promise.reject(anError()))).rejects.toThrow('no copy either');
+    await expect(broken.run(() => Promise.reject(anError()))).rejects.toThrow('fallback failed');
     expect(broken.counters()).toMatchObject({ failed: 1, degraded: 0 });
     const thrown = fallback(
       () => {
-        throw new Error('at once');
+        throw new Error('thrown synchronously');
       },
       { runtime },
     );
@@ -105,8 +105,8 @@ describe('a fallback', () => {
 });
 
 test.each([
-  ['a fallback', (runtime: Runtime) => fallback(() => 'lesser', { runtime, on: isTransient })],
-  ['a slow fallback', (runtime: Runtime) => fallback(async () => 'lesser', { runtime, on: isTransient })],
+  ['a fallback', (runtime: Runtime) => fallback(() => 'degraded', { runtime, on: isTransient })],
+  ['a slow fallback', (runtime: Runtime) => fallback(async () => 'degraded', { runtime, on: isTransient })],
   ['a stale cache', (runtime: Runtime) => staleCache({ runtime, on: isTransient })],
 ])('%s cancels the body of a response that it replaces, to free its connection', async (_, make) => {
   const { runtime } = new VirtualPlatform();
@@ -115,7 +115,7 @@ test.each([
   await users.run(() => 'good', { key });
   let cancelled = 0;
   const body = new ReadableStream({ cancel: () => void cancelled++ });
-  expect(await users.run(() => new Response(body, { status: 503 }), { key })).toMatch(/lesser|good/);
+  expect(await users.run(() => new Response(body, { status: 503 }), { key })).toMatch(/degraded|good/);
   expect(cancelled).toBe(1);
 });
 
@@ -182,9 +182,9 @@ describe('a stale cache', () => {
   test('does not cache a response with a truncated body', async () => {
     const clock = new VirtualPlatform();
     const prices = staleCache({ runtime: clock.runtime });
-    const body = new ReadableStream({ pull: (controller) => controller.error(new Error('broken off')) });
+    const body = new ReadableStream({ pull: (controller) => controller.error(new Error('truncated')) });
     const first = await prices.run(() => new Response(body), { key: 'a' });
-    await expect(first.text()).rejects.toThrow('broken off');
+    await expect(first.text()).rejects.toThrow('truncated');
     await clock.settle();
     expect(await prices.tryRun(() => Promise.reject(anError()), { key: 'a' })).toMatchObject({ ok: false });
   });

@@ -7,7 +7,7 @@ import { type Part, Policy, type PolicyOptions } from '../pipeline/policy.ts';
 import { ADMITTED, type Admission, type Departure, FastPath, PASSED, PENDING, type Stage } from '../pipeline/stage.ts';
 
 export interface FallbackOptions extends PolicyOptions {
-  /** Which outcomes are replaced. Default: every error but programming errors, client errors and aborts. */
+  /** Selects the outcomes to replace. Default: all errors except programming errors, client errors and aborts. */
   readonly on?: OutcomePredicate;
 }
 

@@ -13,7 +13,7 @@ export interface StaleCacheOptions extends PolicyOptions {
   readonly maxEntries?: number;
   /**
    * Selects the failed outcomes, which are not cached and are replaced by the last good result. Returned values with a
-   * status of 400 or above are never cached. Default: every error but programming errors, client errors and aborts.
+   * status of 400 or above are never cached. Default: all errors except programming errors, client errors and aborts.
    */
   readonly on?: OutcomePredicate;
 }
@@ -68,7 +68,7 @@ export class StaleCache extends Policy<never, 'key'> {
     );
   }
 
-  /** @internal */
+  /** @internal Whether a cached result should replace this outcome. */
   replaces(outcome: Outcome<unknown>): boolean {
     return (this.#on ?? isMaskable)(outcome);
   }

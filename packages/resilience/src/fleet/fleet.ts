@@ -28,7 +28,7 @@ export interface FleetPolicies {
 
 export interface FleetOptions {
   readonly clients: number;
-  /** Calls per second, of all clients together. */
+  /** Total calls per second across all clients. */
   readonly callsPerSecond: number;
   readonly timeoutMs: number;
   readonly backend: BackendOptions;
@@ -62,8 +62,8 @@ export interface FleetSample {
 const BACKOFF = { growth: 'exponential', baseMs: 100, maxMs: 2_000 } as const;
 
 /**
- * The default scenario: a backend with capacity for 1,000 calls per second gets 800, and drops to 30% of its workers
- * for ten seconds.
+ * The default scenario: a backend that can serve 1,000 calls per second receives 800 per second, and loses 70% of its
+ * workers for ten seconds.
  */
 export const BROWNOUT: Omit<FleetOptions, 'policies'> = {
   clients: 100,

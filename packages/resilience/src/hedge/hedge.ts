@@ -19,8 +19,8 @@ import type { Alarm } from '../runtime/runtime.ts';
 
 export interface HedgeOptions extends PolicyOptions {
   /**
-   * The delay before a hedged attempt starts. Either fixed, or `{ percentile, initial }`: that percentile of recent
-   * latencies, and `initial` until there are enough samples.
+   * The delay before a hedged attempt starts: a fixed duration, or `{ percentile, initial }` to use a percentile of
+   * recent latencies. `initial` applies until there are enough samples.
    */
   readonly after: Duration | { readonly percentile: number; readonly initial: Duration };
   /** Must be true, to confirm that the work is safe to execute twice. */
@@ -28,13 +28,13 @@ export interface HedgeOptions extends PolicyOptions {
   /** Maximum number of hedged attempts per call. Default: 1. */
   readonly maxHedges?: number;
   /**
-   * Limits the hedged attempts, or null for no limit. `retriesPerSecond` has no effect here, because a slow call
-   * completes without a hedge, too. Default: a tenth of the calls.
+   * The budget for hedged attempts, or null for no limit. `retriesPerSecond` has no effect here, because a slow call
+   * still completes without a hedge. Default: a tenth of the calls.
    */
   readonly budget?: RetryBudget | null;
   /**
    * Selects the outcomes that count as a failed attempt, after which another running attempt may still win. Default:
-   * every error, and no returned value.
+   * all errors; returned values never count.
    */
   readonly on?: OutcomePredicate;
 }
@@ -82,7 +82,7 @@ export class Hedge extends Policy {
     this.#on = checkSyncCallback(on, 'on') ?? isError;
   }
 
-  /** @internal */
+  /** @internal Creates this policy's branch of a pipeline. */
   override at(): Part {
     const branch: Branch = {
       execute: (inner, work, call, context) => {
@@ -112,7 +112,7 @@ export class Hedge extends Policy {
     return failed;
   }
 
-  /** @internal */
+  /** @internal Withdraws one hedged attempt from the budget. Returns false if the budget is exhausted. */
   mayHedge(): boolean {
     return this.#budget === null || this.#budget.tryWithdraw();
   }

@@ -20,7 +20,7 @@ import { AimdLimit, GradientLimit, type LimitAlgorithm, type LimitBounds } from 
 export interface AdaptiveLimitOptions extends PolicyOptions {
   /** `gradient` reacts to latency, `aimd` only to dropped calls. Default: gradient. */
   readonly algorithm?: 'gradient' | 'aimd';
-  /** The initial limit. Default: 20, or the nearest that `min` and `max` allow. */
+  /** The initial limit. Default: 20, clamped to `min` and `max`. */
   readonly initial?: number;
   /** The lowest limit. Default: 1. */
   readonly min?: number;
@@ -35,8 +35,8 @@ export interface AdaptiveLimitOptions extends PolicyOptions {
   /** Maximum time that a call waits for a slot. Default: no limit. */
   readonly queueFor?: Duration;
   /**
-   * Selects the outcomes that count as dropped, which lowers the limit. Default: errors for which `isTransient` holds,
-   * and no returned value.
+   * Selects the outcomes that count as dropped, which lowers the limit. Default: errors for which `isTransient` holds;
+   * returned values never count.
    */
   readonly on?: OutcomePredicate;
 }

@@ -36,8 +36,8 @@ function checkBounds(options: LimitBounds | DeprecatedLimitBounds, className: st
 
 /**
  * Additive increase, multiplicative decrease (Chiu and Jain, 1989). The limit grows by its square root per round of
- * calls, and shrinks by a tenth per drop. A drop costs at most what ten successes gain; otherwise a 1% error rate would
- * keep a large limit far too low.
+ * calls, and shrinks by 10% per dropped call. That decrease is capped at the increase from ten successes; otherwise a
+ * 1% error rate would keep a large limit far too low.
  */
 export class AimdLimit implements LimitAlgorithm {
   readonly #bounds: LimitBounds;
@@ -68,12 +68,15 @@ const SMOOTHING = 0.5;
 const BASELINE_CALLS = 20;
 /**
  * Minimum number of rounds in a baseline measurement. Short calls finish first, so a single round would underestimate
- * it.
+ * the latency.
  */
 const BASELINE_ROUNDS = 3;
 /** The number of rounds between baseline measurements. */
 const ROUNDS_PER_BASELINE = 25;
-/** The first baseline is replaced sooner, because the initial limit may have been too high for it. */
+/**
+ * The first baseline is replaced sooner, because it was measured at the initial limit, which may have overloaded the
+ * target.
+ */
 const FIRST_ROUNDS = 5;
 
 /**
@@ -117,7 +120,7 @@ export class GradientLimit implements LimitAlgorithm {
   }
 
   #measureBaseline(sample: LimitSample): void {
-    // Calls that began before the limit fell still carry the load's latency.
+    // Skip calls that began before the limit was lowered: their latency was measured under load.
     if (!this.#isFirstBaseline && sample.running > this.#baselineLimit()) return;
     this.#baseline.add(sample.durationMs);
     if (this.#baseline.count < Math.max(BASELINE_CALLS, BASELINE_ROUNDS * this.limit)) return;

@@ -51,7 +51,7 @@ describe('a rate limit', () => {
         const starts: number[] = [];
         for (const { gapMs, leaves } of all) {
           now += gapMs;
-          // Cancel the waiting call at index `leaves`. If there is no such call, add a new one.
+          // Cancel the waiting call at index `cancelIndex`. If there is no such call, add a new one.
           const cancelledStart = starts.filter((start) => start > now)[leaves];
           if (cancelledStart === undefined) {
             starts.push(now + core.decide(now, Infinity));
@@ -187,7 +187,7 @@ describe('an adaptive limit', () => {
     expect(limit.limit).toBe(20);
   });
 
-  test('rejects above its limit, and lowers it as calls time out', async () => {
+  test('rejects calls above its limit, and lowers the limit as calls time out', async () => {
     const clock = new VirtualPlatform();
     const { runtime } = clock;
     const limit = adaptiveLimit({ algorithm: 'aimd', initial: 10, runtime });

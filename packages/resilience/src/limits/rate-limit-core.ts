@@ -18,8 +18,8 @@ export class RateLimitCore {
   }
 
   /**
-   * Reserves a token and returns the time until it is valid. Returns -1 and reserves nothing if that exceeds
-   * `maxWaitMs`.
+   * Reserves a token and returns how long the call must wait for it. If the wait would exceed `maxWaitMs`, returns -1
+   * and reserves nothing.
    */
   decide(now: number, maxWaitMs: number): number {
     this.#refill(now);
@@ -37,7 +37,7 @@ export class RateLimitCore {
     return missing < 1e-9 ? 0 : (missing * this.perMs) / this.permits;
   }
 
-  /** Returns the token of a call that was cancelled while waiting to start at `_startMs`. */
+  /** Refunds the token of a call that was cancelled while waiting to start at `_startMs`. */
   giveBack(_startMs?: number): void {
     this.#tokens = Math.min(this.burst, this.#tokens + 1);
   }
@@ -78,7 +78,7 @@ export class WindowLimitCore extends RateLimitCore {
 
   override waitMs(now: number): number {
     this.#expire(now);
-    // The next call may start once the call `permits` entries before it has left the window.
+    // The next call may start once the Nth most recent call has left the window, where N is `permits`.
     const index = this.#starts.length - this.permits;
     if (index < this.#first) return 0;
     const waitMs = (this.#starts[index] ?? now) + this.perMs - now;

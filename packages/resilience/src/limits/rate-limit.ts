@@ -16,11 +16,11 @@ import { RateLimitCore, WindowLimitCore } from './rate-limit-core.ts';
 export interface RateLimitOptions extends PolicyOptions {
   /** Maximum number of calls in any interval of `per`. */
   readonly permits: number;
-  /** The length of that interval. Default: 1s. */
+  /** The length of the interval to which `permits` applies. Default: 1s. */
   readonly per?: Duration;
   /**
-   * Spaces calls evenly with a token bucket of this size. The burst comes on top: with 100 `permits` and a `burst` of
-   * 10, up to 110 calls pass in one `per`. Default: calls are not spread.
+   * Spaces calls evenly with a token bucket of this size. The burst is in addition to `permits`: with 100 `permits` and
+   * a `burst` of 10, up to 110 calls pass in one interval. Default: calls are not spaced.
    */
   readonly burst?: number;
   /** Maximum time that a call waits for a permit. Default: 0. */

@@ -20,7 +20,7 @@ export class ThrottleCore {
     this.#window = new TimeWindow(windowMs);
   }
 
-  /** Returns whether the call is admitted. `draw` is a random value in [0, 1). */
+  /** Returns whether the call is admitted. `randomValue` must be in [0, 1). */
   decide(now: number, draw: number): boolean {
     if (draw >= this.refuseProbability(now)) return true;
     this.#window.record(now, true, false);
@@ -39,6 +39,7 @@ export class ThrottleCore {
     return Math.min(MAX_REJECT_PROBABILITY, Math.max(0, (window.calls - this.ratio * accepts) / (window.calls + 1)));
   }
 
+  /** The number of calls rejected locally. */
   get refused(): number {
     return this.#refused;
   }

@@ -7,13 +7,13 @@ import { ADMITTED, type Admission, type Departure, PASSED, SlowPathStage } from 
 import { ThrottleCore } from './throttle-core.ts';
 
 export interface ThrottleOptions extends PolicyOptions {
-  /** Requests sent per accepted request while the target is rejecting. Default: 2. */
+  /** How many requests to send for each one that an overloaded target accepts. Default: 2. */
   readonly ratio?: number;
   /** The length of the sliding window over which calls are counted. Default: 30s. */
   readonly window?: Duration;
   /**
-   * Selects the outcomes that count as not accepted. Default: errors for which `isTargetFailure` holds, and no returned
-   * value.
+   * Selects the outcomes that count as rejected by the target. Default: errors for which `isTargetFailure` holds;
+   * returned values never count.
    */
   readonly on?: OutcomePredicate;
 }

@@ -18,8 +18,8 @@ export type Work<T> = (context: Context) => T | PromiseLike<T>;
 /** Options for one call. */
 export interface RunOptions {
   /**
-   * Aborting it rejects the call immediately with the signal's reason. If the call has already returned a response,
-   * this aborts its body.
+   * Aborting this signal rejects the call immediately with the signal's reason. If the call has already returned a
+   * response, the response body is aborted.
    */
   readonly signal?: AbortSignal | undefined;
   /** Whether the work is safe to execute twice. Overrides the retry policy's option. */
@@ -28,7 +28,10 @@ export interface RunOptions {
   readonly priority?: number | undefined;
   /** The cache key for `coalesce` and `staleCache`. */
   readonly key?: string | undefined;
-  /** The context of the enclosing call. This call inherits its signal, its deadline, and whether it is a retry. */
+  /**
+   * The context of the enclosing call, from which this call inherits the signal, the deadline, and whether it is a
+   * retry.
+   */
   readonly parent?: Context | undefined;
 }
 
@@ -50,9 +53,9 @@ const NOT_CANCELLED = Number.MAX_SAFE_INTEGER;
 const BY_CALLER = -1;
 
 /**
- * The state of one call as it passes through the stages. A cancellation has a depth: the stage at that depth turns it
- * into an outcome, and deeper stages cannot override it. The frame (`Frame`) is the loop that runs the stages. It
- * awaits at most one promise per call at a time.
+ * The state of one call as it passes through the stages. A cancellation has a depth: the stage at that depth turns the
+ * cancellation into an outcome, and deeper stages cannot override it. The frame (`Frame`) is the loop that runs the
+ * stages, and awaits at most one promise per call at a time.
  */
 export class Call {
   readonly runtime: Runtime;
@@ -144,7 +147,10 @@ export class Call {
     }
   }
 
-  /** Returns the result's body, if the work used its signal and the body can therefore still be aborted. */
+  /**
+   * Returns the result's body if it can still be aborted, which requires that the work used its signal. Otherwise
+   * returns null.
+   */
   unreadBody(): object | null {
     if (this.context?.hasSignal !== true) return null;
     if (this.ok) return findBodyStream(this.value);
@@ -340,8 +346,8 @@ export class Call {
   }
 
   /**
-   * Records the work's result. Ignores it if a cancellation abandoned the work just before the result was delivered,
-   * because the work's signal is already aborted, and a response body would be unreadable.
+   * Records the work's result, unless a cancellation abandoned the work just before the result arrived. In that case
+   * the work's signal is already aborted, so a response body would be unreadable.
    */
   onResult(value: unknown): void {
     if (!this.abandoned) this.succeed(value);

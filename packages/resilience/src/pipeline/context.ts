@@ -30,8 +30,9 @@ export class Context {
   }
 
   /**
-   * Aborts when this attempt should stop: on a timeout, on the caller's abort, or when a hedged attempt wins. The first
-   * two also abort it after the call, while the caller reads a response body. Created on first access.
+   * Aborts when this attempt should stop: on a timeout, on the caller's abort, or when another hedged attempt wins. A
+   * timeout or the caller's abort still applies after the call has returned, while the caller reads a response body.
+   * Created on first access.
    */
   get signal(): AbortSignal {
     return this.#getCancellation().signal();

@@ -29,7 +29,7 @@ describe('a pipeline', () => {
     const users = createFullPipeline(clock);
     expect(await users.run(() => 7)).toBe(7);
     expect(await users.run(async () => 'later')).toBe('later');
-    const workError = new TypeError('mine');
+    const workError = new TypeError('work failed');
     await expect(users.run(() => Promise.reject(workError))).rejects.toBe(workError);
     await expect(
       users.run(() => {
@@ -42,7 +42,7 @@ describe('a pipeline', () => {
     const { clock } = setUp();
     const users = createFullPipeline(clock);
     expect(await users.tryRun(() => 7)).toEqual({ ok: true, value: 7 });
-    const workError = new TypeError('mine');
+    const workError = new TypeError('work failed');
     expect(await users.tryRun(() => Promise.reject(workError))).toEqual({ ok: false, error: workError });
   });
 
@@ -157,8 +157,8 @@ describe('a pipeline', () => {
   test('P20: a throwing listener does not affect the result or the other listeners', async () => {
     const { clock, runtime } = setUp();
     const events: PipelineEvent[] = [];
-    const users = pipeline('users', retry({ runtime, baseDelay: 1, onRetry: () => fail('mine') }));
-    users.subscribe(() => fail('yours'));
+    const users = pipeline('users', retry({ runtime, baseDelay: 1, onRetry: () => fail('onRetry failed') }));
+    users.subscribe(() => fail('listener failed'));
     users.subscribe((event) => events.push(event));
     let calls = 0;
     const call = watch(users.run(() => (++calls < 3 ? fail('backend') : 'good')));

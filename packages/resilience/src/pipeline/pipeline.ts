@@ -69,7 +69,8 @@ export class Pipeline<Adds = never, Needs extends Need = never> extends Runner<A
 
   /**
    * Acquires a slot from the pipeline's breakers, bulkheads and limits without waiting, for streams and custom loops.
-   * Call `succeed()` or `fail(error)` on the slot. A slot that is only released counts as neither.
+   * Call `succeed()` or `fail(error)` on the slot. If it is merely released, the policies record neither a success nor
+   * a failure.
    */
   tryAcquire(): SlotResult {
     if (this.#holds > 0) return { ok: false, error: this.#createIsolatedError(false), [Symbol.dispose]() {} };

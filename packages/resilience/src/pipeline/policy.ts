@@ -9,7 +9,7 @@ import type { Stage } from './stage.ts';
 /** The name of a run option that a policy requires. */
 export type Need = keyof RunOptions;
 
-/** The options argument of `run`: optional, unless a policy requires some of them. */
+/** The options argument of `run`. It is optional unless a policy requires an option. */
 export type OptionsFor<Needs extends Need> = [Needs] extends [never]
   ? [options?: RunOptions]
   : [options: RunOptions & { readonly [Name in Needs]-?: NonNullable<RunOptions[Name]> }];
@@ -41,7 +41,10 @@ export abstract class Runner<Adds = never, Needs extends Need = never> {
 export type AddsOf<R> = R extends { readonly [types]?: { readonly adds: infer Adds } } ? Adds : never;
 export type NeedsOf<R> = R extends { readonly [types]?: { readonly needs: infer Needs extends Need } } ? Needs : never;
 
-/** What a policy contributes to a pipeline: a stage, or a branch. */
+/**
+ * What a policy contributes to a pipeline: a stage, or a branch. `cancels` is whether the stage can cancel a call.
+ * `gate` is whether it admits or rejects calls, and so takes part in `tryAcquire`.
+ */
 export type Part =
   | { readonly type: 'stage'; readonly stage: Stage; readonly cancels: boolean; readonly gate: boolean }
   | { readonly type: 'branch'; readonly branch: Branch };

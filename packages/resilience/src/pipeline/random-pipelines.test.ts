@@ -60,7 +60,7 @@ function createPolicy(kind: (typeof KINDS)[number], runtime: Runtime): AnyPolicy
     case 'hedge':
       return hedge({ runtime, after: 20, idempotent: true }) as AnyPolicy;
     case 'fallback':
-      return fallback((outcome) => (outcome.ok ? 'never' : Promise.resolve('lesser')), { runtime }) as AnyPolicy;
+      return fallback((outcome) => (outcome.ok ? 'never' : Promise.resolve('degraded')), { runtime }) as AnyPolicy;
     case 'stale':
       return staleCache({ runtime }) as AnyPolicy;
     case 'coalesce':
@@ -70,6 +70,7 @@ function createPolicy(kind: (typeof KINDS)[number], runtime: Runtime): AnyPolicy
 
 interface CallPlan {
   readonly atMs: number;
+  /** How the work behaves. `deaf` ignores its signal and finishes late. `heeds` ends only when its signal aborts. */
   readonly kind: 'value' | 'refused' | 'failure' | 'client' | 'throws' | 'deaf' | 'heeds';
   readonly takesMs: number;
   readonly abortAfterMs: number | null;
@@ -182,7 +183,7 @@ describe('random pipelines', () => {
           expect(counters.calls).toBe(callPlans.length);
           expect(counters.succeeded + counters.failed).toBe(callPlans.length - pending);
           if (running.count > 0 || pending > 0) return;
-          expect(clock.pending, 'alarms').toBe(0);
+          expect(clock.pending, 'pending timers').toBe(0);
           for (const policy of policies) {
             if (policy.kind === 'bulkhead') expect((policy as unknown as Bulkhead).core.running).toBe(0);
             if (policy.kind === 'bulkhead') expect((policy as unknown as Bulkhead).core.waiting).toBe(0);

@@ -35,6 +35,7 @@ export interface PipelineCounters {
   readonly hedges: number;
   readonly coalesced: number;
   readonly degraded: number;
+  /** The number of calls that a policy rejected, by error code. */
   readonly refused: Readonly<Partial<Record<ResilienceCode, number>>>;
   /** How often a listener threw. */
   readonly listenersThrown: number;

@@ -11,7 +11,7 @@ export type Admission = typeof ADMITTED | typeof REJECTED | typeof QUEUED;
 
 /** The call's outcome, which the stage may have changed, passes to the next outer stage. */
 export const PASSED = 0;
-/** The call is retried after `call.delayMs` and `call.preparation`. */
+/** The call is retried after waiting `call.delayMs` and running `call.preparation`. */
 export const RETRY = 1;
 /** `call.pending` is a promise of the value that replaces the call's outcome. */
 export const PENDING = 2;
@@ -25,16 +25,17 @@ export interface Stage {
   enter(call: Call): Admission;
   leave(call: Call): Departure;
 
-  /**
-   * The state that lets calls without options pass without allocating a `Call`. Null if the stage must see every call.
-   */
+  /** State that lets a call skip allocating a `Call` if it has no options. Null if the stage must see every call. */
   readonly fastPath: FastPath | null;
   /**
-   * Whether the permit varies, as a breaker's epoch does. It is then copied to `call.stageState` when a call leaves the
-   * fast path.
+   * Whether the permit varies, as a breaker's epoch does. If so, the permit is copied to `call.stageState` when a call
+   * leaves the fast path.
    */
   readonly givesPermits?: boolean;
-  /** Called after a fast-path call succeeded, if `fastPath.heedsSuccess` is set or the fast path has closed since. */
+  /**
+   * Called after a fast-path call succeeds, if `fastPath.heedsSuccess` is set or the fast path closed while the call
+   * was running.
+   */
   leaveFastPath?(permit: number): void;
 }
 

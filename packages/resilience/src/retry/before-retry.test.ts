@@ -35,7 +35,7 @@ describe('beforeRetry', () => {
     expect(seen).toEqual([[60, 1, 10, false, 2]]);
   });
 
-  test('fails the call with its own error if it throws', async () => {
+  test('fails the call with the error that it throws', async () => {
     const denied = new Error('no new token');
     const clock = new VirtualPlatform();
     const users = retry({ runtime: clock.runtime, beforeRetry: () => Promise.reject(denied) });

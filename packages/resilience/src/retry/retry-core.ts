@@ -132,14 +132,15 @@ export class RetryBudget {
     return Math.floor(this.#tokens + 0.000_001);
   }
 
+  /** The number of retries that the budget has denied. */
   get refused(): number {
     return this.#refused;
   }
 }
 
 /**
- * Creates a budget that limits the retries of all policies that share it to a fraction of the calls, plus a few per
- * second.
+ * Creates a retry budget. It limits retries to a fraction of the calls, plus a few per second, across all policies that
+ * share it.
  */
 export function retryBudget(options?: RetryBudgetOptions): RetryBudget {
   return new RetryBudget(options);
@@ -198,7 +199,9 @@ export class RetryCore {
     if (!isRetry) this.rules.budget?.deposit();
   }
 
-  /** Decides about an attempt that failed at `now`. Updates `progress`, and charges a retry to the budget. */
+  /**
+   * Decides whether to retry an attempt that failed at `now`. Updates `progress`, and charges any retry to the budget.
+   */
   decide(now: number, progress: RetryProgress, failed: FailedAttempt, random: () => number): RetryDecision {
     const { rules } = this;
     progress.failures++;

@@ -94,7 +94,7 @@ test('every call is retried, even if the work throws the same error object each 
   for (let call = 0; call < 3; call++) expect((await runFailing(() => unavailable)).times).toHaveLength(4);
 });
 
-test('nested policies give up on a shared error object together, in every call', async () => {
+test('nested policies do not multiply retries, even if every call throws the same error object', async () => {
   const clock = new VirtualPlatform();
   const { runtime } = clock;
   const unavailable = anError();
@@ -208,8 +208,8 @@ describe('P16, S13: which failures are retried', () => {
   test.each([
     ['a broken connection', resetError],
     ['a bad gateway', () => status(502)],
-    ['a 503 that does not say when to come back', () => status(503)],
-    ['a timeout of fetch', () => new DOMException('timeout', 'TimeoutError')],
+    ['a 503 without Retry-After', () => status(503)],
+    ['a fetch timeout', () => new DOMException('timeout', 'TimeoutError')],
     ['a fetch that lost its connection', () => Object.assign(new TypeError('fetch failed'), { cause: resetError() })],
   ])('P16: retries %s only for idempotent work, because the outcome is unknown', async (_, error) => {
     expect((await runFailing(error)).times).toHaveLength(1);
@@ -221,7 +221,7 @@ describe('P16, S13: which failures are retried', () => {
     ['got', (method: string) => Object.assign(resetError(), { options: { method } })],
     ['ky', (method: string) => Object.assign(status(504), { request: new Request('http://a/', { method }) })],
     [
-      'a program around axios',
+      'a wrapper around axios',
       (method: string) => new Error('no', { cause: Object.assign(resetError(), { config: { method } }) }),
     ],
   ])('P16: reads the HTTP method from an error of %s, and retries GET but not POST or DELETE', async (_, error) => {
@@ -255,7 +255,7 @@ describe('P16, S13: which failures are retried', () => {
     ['a refused connection', refusedError],
     ['too many requests', () => status(429)],
     ['a 503 with Retry-After', () => Object.assign(status(503), { headers: { 'retry-after': '1' } })],
-    ['a transaction that lost against another one', () => Object.assign(new Error('deadlock'), { code: '40P01' })],
+    ['a deadlocked transaction', () => Object.assign(new Error('deadlock'), { code: '40P01' })],
     ['a fetch that never connected', () => Object.assign(new TypeError('fetch failed'), { cause: refusedError() })],
   ])('retries %s, because the work was certainly not executed', async (_, error) => {
     expect((await runFailing(error)).times).toHaveLength(4);
@@ -396,7 +396,7 @@ describe('P17, S13: the retry budget', () => {
     expect(calls).toBeLessThanOrEqual(100 * 1.4 + 5);
   });
 
-  test('P17: a policy inside another one deposits nothing for calls that the outer one retries', async () => {
+  test('P17: an inner policy deposits nothing for calls that the outer policy retries', async () => {
     const clock = new VirtualPlatform();
     const { runtime } = clock;
     const budget = retryBudget({ ratio: 1, retriesPerSecond: 0, burst: 10 });
@@ -586,7 +586,7 @@ describe('P19, S13: backoff', () => {
     );
   });
 
-  test('grows constantly, linearly or exponentially, as configured', () => {
+  test('is constant, linear or exponential, as configured', () => {
     const delays = (growth: Growth) =>
       [1, 2, 3, 4, 9].map((failures) =>
         backoffMs({ growth, jitter: 'none', baseMs: 100, maxMs: 5_000 }, failures, 0, () => 0.5),

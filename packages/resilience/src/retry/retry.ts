@@ -51,8 +51,8 @@ export interface RetryOptions extends PolicyOptions {
    */
   readonly jitter?: Jitter;
   /**
-   * Time limit for all attempts and delays together. No retry is scheduled past it, but it does not abort a running
-   * attempt: `timeout` does. Default: no limit.
+   * Time limit for all attempts and delays together. No retry is scheduled past the deadline, but a running attempt is
+   * not aborted: use `timeout` for that. Default: no limit.
    */
   readonly deadline?: Duration;
   /**
@@ -61,13 +61,13 @@ export interface RetryOptions extends PolicyOptions {
    */
   readonly budget?: RetryBudget | null;
   /**
-   * Selects the outcomes to retry. Default: every error but programming errors, aborts and client errors (4xx, or a
-   * database's violated constraint), and no returned value.
+   * Selects the outcomes to retry. Default: all errors except programming errors, aborts and client errors (4xx, or a
+   * database constraint violation); returned values are never retried.
    */
   readonly on?: OutcomePredicate;
   /**
-   * Whether the work is safe to execute twice. If not, a failure with an unknown outcome is not retried. Default:
-   * whether the error names a GET, HEAD or OPTIONS.
+   * Whether the work is safe to execute twice. If not, a failure with an unknown outcome is not retried. Default: true
+   * only if the error comes from a GET, HEAD or OPTIONS request.
    */
   readonly idempotent?: boolean;
   /**
@@ -79,7 +79,7 @@ export interface RetryOptions extends PolicyOptions {
   readonly maxRetryAfter?: Duration;
   /** Returns how many milliseconds the target asked to wait. Default: `retryAfterOf`, which reads Retry-After. */
   readonly retryAfter?: (outcome: Outcome<unknown>) => number | undefined;
-  /** Called before each backoff delay. Its result is not awaited: use `beforeRetry` for that. */
+  /** Called before each backoff delay. It is not awaited: use `beforeRetry` for asynchronous work. */
   readonly onRetry?: (event: RetryEvent) => void;
   /**
    * Called and awaited after each backoff delay, for example to refresh a token. It receives the context of the next
@@ -251,7 +251,7 @@ class RetryStage implements Stage {
     return PASSED;
   }
 
-  /** After a redirect, an error may name the GET that followed a POST. */
+  /** After a redirect, the method in the error is ignored, because it may be that of a GET that followed a POST. */
   #isIdempotent(call: Call, outcome: Outcome<unknown>, isRedirected: boolean): boolean {
     const declared = call.options?.idempotent ?? this.#options.idempotent;
     return declared ?? (!outcome.ok && !isRedirected && isErrorOfSafeRequest(outcome.error));
@@ -279,7 +279,8 @@ class RetryStage implements Stage {
 }
 
 /**
- * Whether the outcome could be that of an HTTP request. Unclassified client errors, such as TLS errors, have a `code`.
+ * Whether the outcome could come from an HTTP request. An HTTP client's unclassified errors, such as TLS errors, have a
+ * `code`.
  */
 function mayBeHttp(outcomeClass: OutcomeClass, outcome: Outcome<unknown>): boolean {
   if (outcomeClass !== 'failed')

@@ -23,13 +23,13 @@ const nodeTimers = (apis: ('setTimeout' | 'Date')[]): FakeTimers => ({
 // Vitest, Jest and Sinon have the same fake timers.
 const WITH_CLOCK: [string, FakeTimers][] = [
   ['Vitest, Jest and Sinon', vitestTimers()],
-  ['the same without performance', vitestTimers(['setTimeout', 'clearTimeout', 'Date'])],
-  ['the same without dates', vitestTimers(['setTimeout', 'clearTimeout', 'performance'])],
+  ['Vitest, with the real performance', vitestTimers(['setTimeout', 'clearTimeout', 'Date'])],
+  ['Vitest, with the real Date', vitestTimers(['setTimeout', 'clearTimeout', 'performance'])],
   ['node:test', nodeTimers(['setTimeout', 'Date'])],
 ];
 const WITHOUT_CLOCK: [string, FakeTimers][] = [
-  ['setTimeout of Vitest, Jest and Sinon alone', vitestTimers(['setTimeout'])],
-  ['setTimeout of node:test alone', nodeTimers(['setTimeout'])],
+  ['Vitest, Jest and Sinon, faking only setTimeout', vitestTimers(['setTimeout'])],
+  ['node:test, faking only setTimeout', nodeTimers(['setTimeout'])],
 ];
 
 function reset(): void {

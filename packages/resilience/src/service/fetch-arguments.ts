@@ -1,7 +1,7 @@
 /**
- * `fetch` reads its arguments when it is called (Fetch Standard, 5.4), but a service may send the request later, and
- * more than once, so the service copies the arguments. The copies keep their original types, because they may be passed
- * to any implementation of `fetch`, which also validates them.
+ * Copies the arguments of `fetch`. `fetch` reads them when it is called (Fetch Standard, 5.4), but a service may send
+ * the request later, and more than once. The copies keep their original types, because they may be passed to any
+ * implementation of `fetch`. Validation is left to that implementation.
  */
 import { formatValue } from '../base/options.ts';
 
@@ -15,7 +15,10 @@ export interface FetchArguments {
   readonly signal: AbortSignal | undefined;
   /** False if the body is a stream, which can be sent only once. */
   readonly isReplayable: boolean;
-  /** The caller's `Request`. Its signal follows the caller's controller only until it is garbage collected. */
+  /**
+   * The caller's `Request`, kept alive because its signal stops following the caller's controller once the `Request` is
+   * garbage collected.
+   */
   readonly original: Request | null;
 }
 

@@ -67,7 +67,7 @@ describe('fetch', () => {
 
   test.each<[string, Parameters<Users['fetch']>]>([
     ['a stream', [USERS_URL, { method: 'POST', body: new Blob(['x']).stream(), idempotent: true }]],
-    ['of a Request', [new Request(USERS_URL, { method: 'POST', body: 'x' }), { idempotent: true }]],
+    ['part of a Request', [new Request(USERS_URL, { method: 'POST', body: 'x' }), { idempotent: true }]],
   ])('never retries a request whose body is %s, which can be sent only once', async (_, request) => {
     const { clock, requests, users } = setUp([503, 200]);
     expect(await statusAfter(clock, users.fetch(...request))).toBe(503);

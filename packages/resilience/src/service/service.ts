@@ -26,20 +26,20 @@ type Fetch = (input: string | URL | Request, init?: RequestInit) => Promise<Resp
 export interface ServiceOptions<PerCall extends readonly AnyPolicy[] = readonly []> {
   /** Timeout for the whole call, including retries and reading the response body, or null for none. Default: 5s. */
   readonly timeout?: Duration | null;
-  /** Timeout for each attempt, until the response arrives, or null for none. Default: two fifths of `timeout`. */
+  /** Timeout for each attempt, until the response arrives, or null for none. Default: 40% of `timeout`. */
   readonly attemptTimeout?: Duration | null;
   /** The retry policy, or null for none. Default: `retry()`. */
   readonly retry?: AnyPolicy | null;
   /**
-   * The concurrency limit, or null for none. Default: an `adaptiveLimit` that begins at 100 and falls when calls fail.
-   * Further calls wait for up to three fifths of `timeout`.
+   * The concurrency limit, or null for none. Default: an `adaptiveLimit` that starts at 100 and falls when calls fail.
+   * Calls above the limit wait for up to 60% of `timeout`.
    */
   readonly limit?: AnyPolicy | null;
   /** Further policies around the whole call, from outer to inner, such as `fallback`. Default: none. */
   readonly perCall?: PerCall;
   /** Further policies around each attempt, from outer to inner, such as `breaker`. Default: none. */
   readonly perAttempt?: readonly AnyPolicy[];
-  /** Sends the requests of `fetch`. Default: the global `fetch`. */
+  /** The `fetch` implementation that sends the requests. Default: the global `fetch`. */
   readonly fetch?: Fetch;
   /** The clock and random source shared by all policies. Default: the system's. */
   readonly runtime?: Runtime;
@@ -71,8 +71,8 @@ type InitFor<Needs extends Need> = [Needs] extends [never]
 const TIMEOUT_MS = 5_000;
 const ATTEMPT_SHARE = 0.4;
 /**
- * Fraction of the timeout that a call may spend queued. After that it has no time left for an attempt, but would still
- * take a slot.
+ * Fraction of the timeout that a call may spend queued. A call that waited longer would take a slot without having time
+ * for a full attempt.
  */
 const QUEUE_SHARE = 0.6;
 

@@ -11,7 +11,7 @@ export interface Inspectable {
 
 /** @internal */
 export function checkInspectable(source: Inspectable, caller: string): void {
-  // A pipeline has `inspect` too, but that returns no array.
+  // A pipeline also has `inspect`, but it does not return an array.
   const isValid = typeof source?.inspect === 'function' && !('run' in source);
   checkUsage(isValid, `${caller}(registry) or ${caller}({ inspect: () => [users.inspect()] })`);
 }

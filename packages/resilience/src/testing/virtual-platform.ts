@@ -7,7 +7,7 @@ const MICROTASK_ROUNDS = 64;
 class VirtualAlarm implements Alarm {
   readonly dueMs: number;
   readonly order: number;
-  /** Null once it has fired or was cancelled. */
+  /** Null once the timer has fired or been cancelled. */
   callback: (() => void) | null;
 
   constructor(dueMs: number, order: number, callback: () => void) {

@@ -121,10 +121,10 @@ describe('a call that can be cancelled', () => {
   const rows = thenable((resolve) => resolve('rows'));
 
   test.each<[string, unknown]>([
-    ['calls back at once', rows],
+    ['resolves synchronously', rows],
     ['is a function', Object.assign(() => {}, rows)],
-    ['answers with a promise', thenable((resolve) => resolve(Promise.resolve('rows')))],
-    ['answers with a thenable', thenable((resolve) => resolve(rows))],
+    ['resolves with a promise', thenable((resolve) => resolve(Promise.resolve('rows')))],
+    ['resolves with a thenable', thenable((resolve) => resolve(rows))],
   ])('accepts a thenable that %s', async (_, query) => {
     expect(await retry().run(() => query, { signal })).toBe('rows');
     expect(await timeout('5s').run(() => query)).toBe('rows');
@@ -150,7 +150,7 @@ describe('a call that can be cancelled', () => {
     expect(error.stack).toContain('findUser');
   });
 
-  test('fails if and only if the work’s signal was aborted, in any order of result and abort', async () => {
+  test('fails exactly when the work’s signal was aborted, however the result and the abort race', async () => {
     const waitMicrotasks = async (ticks: number) => {
       for (let tick = 0; tick < ticks; tick++) await undefined;
     };

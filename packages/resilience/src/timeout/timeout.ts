@@ -9,7 +9,7 @@ import type { Alarm } from '../runtime/runtime.ts';
 export interface TimeoutOptions extends PolicyOptions {
   /** How long the call may take. */
   readonly after: Duration;
-  /** Whether that includes the time in which the caller reads the body of a response. Default: true. */
+  /** Whether the timeout also covers reading the response body. Default: true. */
   readonly body?: boolean;
   /**
    * `abandoning`: the call fails when the time is up, even if the work ignores its signal. `cooperative`: the signal
@@ -80,8 +80,8 @@ class TimeoutStage extends SlowPathStage {
 }
 
 /**
- * One call's timer. A shared timer would run in the async context of the call that started it, and would be lost with
- * that request on Cloudflare Workers, or with a test's fake timers.
+ * The timer of a single call. A timer shared between calls would run in the async context of the call that started it.
+ * It would also be lost when that request ends on Cloudflare Workers, or when a test removes its fake timers.
  */
 class CallTimer {
   readonly outerDeadline: number;
@@ -90,7 +90,10 @@ class CallTimer {
   readonly #depth: number;
   readonly #cooperative: boolean;
   readonly #alarm: Alarm;
-  /** Null once the stage was left, so that a timer that keeps running for a response body does not retain that body. */
+  /**
+   * Null once the call has left the stage. The timer may keep running for a response body, and must not keep that body
+   * from being garbage-collected.
+   */
   #call: Call | null;
   #context: Context | null = null;
   #error: Error | null = null;
@@ -136,8 +139,8 @@ class CallTimer {
 }
 
 /**
- * Replaces the timer's useless stack trace with the async stack of the waiting callers. Only V8 is known to have this
- * function.
+ * Replaces the timer's useless stack trace with the async stack of the waiting callers. Only V8 is known to have
+ * `captureStackTrace`.
  */
 function recaptureStack(error: Error): void {
   const { captureStackTrace } = Error as { readonly captureStackTrace?: (error: Error) => void };

@@ -13,7 +13,7 @@ import { captionAt, dareScene, formatResult } from './story.ts';
 
 /** The number of seeds that the randomized tests try. */
 const SEEDS = 8;
-/** Random walks have 1 to this many moves. */
+/** The maximum number of moves in a random walk. */
 const MAX_WALK_LENGTH = 8;
 const seeds = Array.from({ length: SEEDS }, (_, i) => i + 1);
 
@@ -49,7 +49,6 @@ async function visit(seed: number, hasBug = false) {
     (moves().find((move) => label.test(move.label)) ?? expect.fail(`seed ${seed}: no button ${label}`)).onClick();
     await settle();
   };
-  /** Waits until a write is confirmed. */
   const recover = async (): Promise<void> => {
     const before = view().score.confirmed.length;
     for (let i = 0; view().score.confirmed.length === before; i++) {
@@ -226,7 +225,7 @@ test.each([
   await followMainButton(visitor, name);
 });
 
-test('a move in the past drops a later one, even if no event lies between them', async () => {
+test('a move made after rewinding discards later moves, even if no event lies between them', async () => {
   const { run, view, wait } = await visit(DARE_SETUP.seed);
   const { events } = view().recording;
   const quietUs = events.find((atUs, i) => atUs > run.atUs.value && (events[i + 1] ?? 0) > atUs + 10) ?? 0;

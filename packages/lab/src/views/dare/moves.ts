@@ -18,7 +18,7 @@ const STALLED_US = 700_000;
 /** How many times the visitor has skipped ahead. A skip counts as a move, but does not change the run. */
 const skips = new WeakMap<RunStore, number>();
 
-/** Returns the member of a scheduled stop, or null. */
+/** Returns the member that is scheduled to be stopped, or null. */
 function plannedStop(run: RunStore): number | null {
   const last = run.changes.value.at(-1);
   return last?.change.type === 'stop' && run.isPlanned(last) ? last.change.member : null;
@@ -114,8 +114,8 @@ function canConfirm({ members, cuts, majority }: Scene): boolean {
 }
 
 /**
- * Whether no leader has been elected for too long. A majority is not always enough: a new cluster needs four of five
- * members for its first election.
+ * Whether the cluster has been leaderless for too long. A majority is not always enough: a new cluster needs four of
+ * five members for its first election.
  */
 function isStalled(run: RunStore, scene: Scene): boolean {
   const changedUs = run.changes.value.findLast(({ atUs }) => atUs <= scene.atUs)?.atUs ?? 0;

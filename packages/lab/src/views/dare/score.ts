@@ -15,11 +15,12 @@ export interface Write {
 }
 
 export interface Loss extends Write {
-  /** When a client read a smaller number, revealing the loss. `read` is that number. */
+  /** When a client revealed the loss by reading a smaller number, `readValue`. */
   readonly seenUs: number;
   readonly read: number;
 }
 
+/** A client's attempt to increment the number: a read, then a write, including retries. */
 export interface Turn {
   readonly sinceUs: number;
   /** When the client's current operation began. */

@@ -1,4 +1,4 @@
-/** The cues that script a lesson's run, and queries on the scenes that it shows. */
+/** The cues that script a lesson's run, and helpers that query the run's scenes. */
 import { cutBetween } from '../../ring/river.ts';
 import type { MemberChanges } from '../../run/changes.ts';
 import type { Flight, Moment, Recording } from '../../run/recording.ts';
@@ -112,7 +112,7 @@ export function readResultAt(scene: Scene, id: number): string | null {
   return member(scene, id).read?.answer ?? null;
 }
 
-/** The IDs of the replicas that have voted for this one, comma-separated. */
+/** The IDs of the replicas that have voted for replica `id`, comma-separated. */
 export function votesFor({ members }: Scene, id: number): string {
   return members
     .filter((voter) => members[id - 1]?.votes.includes(voter.id))

@@ -1,7 +1,7 @@
 /**
- * The types of a lesson. A lesson presents a run in steps: each asks a question, and the run then shows the answer.
- * Most lessons use the cluster ring. They refer to events, never to times; rehearse.ts computes the times. The others
- * have their own picture, from `pictures/`.
+ * The types that define a lesson. A lesson presents a run in steps: each step asks a question, and the run then shows
+ * the answer. Most lessons use the cluster ring. Their scripts refer to events, never to times; rehearse.ts computes
+ * the times. The remaining lessons have their own picture, from `pictures/`.
  */
 import type { Words } from '../../ring/names.tsx';
 import type { Change } from '../../run/changes.ts';
@@ -54,7 +54,6 @@ interface BaseStep<Part, Observed> {
   readonly question: Question<Observed>;
   /** The cues that show the answer. */
   readonly shows: readonly Part[];
-  /** The explanation of the answer. */
   readonly because: Words;
   /** Each claim in the step's text, with the check that verifies it against the run. */
   readonly claims: Readonly<Record<string, Check<Observed>>>;
@@ -81,7 +80,6 @@ interface BaseLesson<Step> {
   /** The question that the whole lesson answers. */
   readonly about: string;
   readonly steps: readonly Step[];
-  /** The takeaways. */
   readonly learned: readonly string[];
   readonly source: Source;
   /** Where users can try it themselves. Default: the Cluster view, with the lesson's run. */
@@ -94,8 +92,8 @@ export interface Step extends BaseStep<Cue, Observation> {
   /** A committed value that is lost during the step. The answer highlights its remaining copies. */
   readonly loses?: number;
   /**
-   * Two runs (worlds) that the step shows side by side. One uses the step's setup and is the one that the checks see.
-   * The other gets the same changes at the same times. The `differ` cue stops a step at their first difference.
+   * Two runs (worlds) that the step shows side by side. The checks see the world that uses the step's setup. The other
+   * world gets the same changes at the same times. The `untilWorldsDiverge` cue stops a step at their first difference.
    */
   readonly worlds?: Worlds<{ readonly setup: Setup; readonly note: string }>;
 }
@@ -105,7 +103,7 @@ export interface Lesson extends BaseLesson<Step> {
   readonly setup: Setup;
   /** Whether clients are drawn beside the ring. Set in each lesson that mentions them. */
   readonly hasClients?: true;
-  /** Whether the picture shows Raft terms. Set in each lesson that mentions one. */
+  /** Whether the picture shows Raft terms. Set in each lesson that mentions terms. */
   readonly showsTerms?: true;
 }
 

@@ -91,13 +91,13 @@ describe.each(ringLessons.map((lesson) => [lesson.id, lesson] as const))('the le
     'the claims and the answer of step "%s" match the run',
     async (_, step, i) => {
       const rehearsal = rehearsals.get(lesson);
-      if (rehearsal === undefined) expect.fail('it is not rehearsed');
+      if (rehearsal === undefined) expect.fail('the lesson has no rehearsal');
       const { recordingOf: getRecording, schedule } = await rehearsal;
       const recording = getRecording(i) ?? expect.fail('each step has a recording');
       const [startUs, endUs] = schedule.steps[i] as readonly [number, number];
       const seen = { recording, start: sceneAt(recording, startUs, 0), end: sceneAt(recording, endUs, 0) };
       const falseClaims = Object.entries(step.claims).filter(([, check]) => !check(seen));
-      const advice = `In seed ${lesson.setup.seed} this is not so. Correct the step, or choose another seed`;
+      const advice = `In seed ${lesson.setup.seed} these claims are false. Correct the step, or choose another seed`;
       expect(
         falseClaims.map(([claim]) => claim),
         advice,
@@ -109,9 +109,9 @@ describe.each(ringLessons.map((lesson) => [lesson.id, lesson] as const))('the le
       ).toHaveLength(1);
       expect(
         step.question.options.filter(([, , whyNot]) => whyNot === undefined),
-        'Each wrong answer says why',
+        'Each wrong answer needs an explanation',
       ).toEqual(correctOptions);
-      expect(playbackSeconds(recording, startUs, endUs), 'Nobody watches longer').toBeLessThan(12);
+      expect(playbackSeconds(recording, startUs, endUs), 'The step takes too long to play').toBeLessThan(12);
     },
   );
 
@@ -119,7 +119,7 @@ describe.each(ringLessons.map((lesson) => [lesson.id, lesson] as const))('the le
     'the picture of step "%s" matches its text',
     async (_, step, index) => {
       const { recordingOf: getRecording, schedule } = await (rehearsals.get(lesson) ??
-        expect.fail('it is not rehearsed'));
+        expect.fail('the lesson has no rehearsal'));
       const recording = getRecording(index) ?? expect.fail('each step has a recording');
       const position = { lesson, schedule, index, step, number: 0 };
       const [start, end] = (schedule.steps[index] ?? []).map((atUs) =>
@@ -131,7 +131,7 @@ describe.each(ringLessons.map((lesson) => [lesson.id, lesson] as const))('the le
         expect(before.join(), 'No read is answered before the guess').not.toMatch(/I get/);
         for (const [value] of text(step.because).replaceAll('\u00a0', '').matchAll(/x=\d/g)) {
           const isInLog = end.members.some(({ log }) => log.some((entry) => entry.text === value));
-          if (isInLog) expect(after, `The answer speaks of ${value}`).toContain(value);
+          if (isInLog) expect(after, `The answer mentions ${value}`).toContain(value);
         }
         const readResult = end.members
           .map(({ id }) => readResultAt(sceneAt(recording, end.atUs, 0), id))
@@ -143,21 +143,21 @@ describe.each(ringLessons.map((lesson) => [lesson.id, lesson] as const))('the le
         const partitionedClients = clients.filter((client, i) =>
           isCut(cuts, i === 0 ? members.length : 2, client.member),
         );
-        expect(partitionedClients, 'No client talks across the water').toEqual([]);
+        expect(partitionedClients, 'No client talks across the partition').toEqual([]);
       }
       const words = [text(step.says), step.question.asks, text(step.because)].join(' ');
       const { replicas } = ringShapes(end, computeLayout(recording.size, STAGES[2]));
       if (/term \d|its term/.test(words)) expect(replicas[0]?.term, 'Set showsTerms').toMatch(/^term/);
       const marked = replicas.flatMap(({ cells }) => cells).filter(({ look }) => look === 'lost');
-      expect(marked.length > 0, 'What the text calls lost is marked').toBe(/saved write is lost/.test(words));
+      expect(marked.length > 0, 'A write is marked as lost exactly when the text says so').toBe(/saved write is lost/.test(words));
       if (!/client/i.test(words)) return;
       const speaking = [start, end].flatMap(({ clients = [] }) => clients).filter(({ says }) => says !== '');
-      expect(speaking, 'The text speaks of a client. Set hasClients').not.toEqual([]);
+      expect(speaking, 'The text mentions a client. Set hasClients').not.toEqual([]);
     },
   );
 });
 
-/** The size of each of two worlds, at the same window widths as `STAGES`. */
+/** The size of each of two worlds, at the same window widths as `STAGE_SIZES`. */
 const WORLDS = [
   { width: 444, height: 450 },
   { width: 306, height: 450 },
@@ -272,7 +272,7 @@ test('schedules.ts is up to date', async () => {
     });
     schedules.push(`"${id}": { "runs": [${texts.join(', ')}], "steps": ${JSON.stringify(steps)} }`);
   }
-  const written = `/** When everything in the lessons happens. Written by lessons.test.ts. */
+  const written = `/** The times of each lesson's events. Generated by lessons.test.ts. */
 import type { Schedule } from './rehearse.ts';
 
 export const SCHEDULES: Readonly<Record<string, Schedule>> = JSON.parse(\`{
@@ -280,6 +280,6 @@ ${schedules.join(',\n')}
 }\`);
 `;
   const advice =
-    'The engine has moved events of the lessons. Run "npx vitest run --project lab packages/lab/src/views/lessons --update"';
+    'An engine change has shifted event times in the lessons. Run "npx vitest run --project lab packages/lab/src/views/lessons --update"';
   await expect(written, advice).toMatchFileSnapshot('schedules.ts');
 });

@@ -18,7 +18,7 @@ export function ringPlayer(run: RunStore, { step, schedule, index }: RingPositio
   };
 }
 
-/** The maximum time played between two steps. With more, the picture would lag far behind the text. */
+/** The maximum simulated time to play between two steps. A longer gap would leave the picture far behind the text. */
 const MAX_GAP_US = 150_000;
 
 /** Starts a step. If the user comes from the previous step, the time in between is played too. */

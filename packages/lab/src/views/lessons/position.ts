@@ -55,7 +55,6 @@ export function stepLinkTo(lesson: AnyLesson, index: number): string {
 
 export interface LessonRun {
   readonly plan: Plan;
-  /** The indexes of the run's first and last step. */
   readonly first: number;
   readonly last: number;
 }
@@ -85,7 +84,8 @@ export function stepTimes({ steps, runs }: Schedule, index: number): StepTimes {
 }
 
 /**
- * Returns a scene as the lesson draws it. Clients show only this step's responses, so that none gives the answer away.
+ * Returns a scene as the lesson draws it. Clients show only this step's responses, so that earlier responses do not
+ * give the answer away.
  */
 export function decorateScene(
   { lesson, schedule, index, step }: RingPosition,
@@ -94,7 +94,7 @@ export function decorateScene(
 ): Scene {
   const { previousEndUs, endUs } = stepTimes(schedule, index);
   const lost = step?.loses !== undefined && scene.atUs >= endUs ? `x=${step.loses}` : '';
-  // The clients replace the bubbles at the replicas.
+  // The clients' speech bubbles replace the read bubbles at the replicas.
   const members = markLost(scene, lost).members.map(({ read: _read, ...member }) => member);
   const decorated = { ...scene, members, showsTerms: lesson.showsTerms === true };
   if (lesson.hasClients !== true) return decorated;

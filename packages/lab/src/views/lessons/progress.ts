@@ -6,7 +6,6 @@ export interface Progress {
   readonly viewState: string;
   /** The option that the user has chosen, or null. */
   readonly guess: number | null;
-  /** Whether the answer has been seen. */
   readonly isSeen: boolean;
 }
 

@@ -34,7 +34,7 @@ function layOutSteps({ steps }: AnyLesson, width: number): LessonStrip['steps'] 
   return names.map((name, i) => ({ x: (width / names.length) * (i + 0.5), name, index: i }));
 }
 
-/** Returns the timeline up to the current moment. The rest would give the answers away. */
+/** Returns the timeline up to the current moment. Later events would give the answers away. */
 export function lessonStrip(recording: Recording, place: RingPosition, atUs: number, width: number): LessonStrip {
   const { lesson, schedule, index } = place;
   const steps = layOutSteps(lesson, width);

@@ -81,7 +81,7 @@ interface LessonTextProps {
   readonly viewState: string;
   readonly position: LessonPosition;
   readonly player: Player;
-  /** The scene at the question. `scene` is the current one. */
+  /** The scene at the moment of the question. `scene` is the current scene. */
   readonly asked: Scene;
   readonly scene: Scene;
 }
@@ -110,11 +110,11 @@ function Quiz(props: QuizProps): JSX.Element {
   const correctOption = isSeen ? player.answer() : null;
   useEffect(() => {
     if (isSeen) remember(position.lesson, position.index);
-    // Moves the focus on, so that users who answered by keyboard can continue by keyboard.
+    // Moves the focus to the next step's link, so that users who answered by keyboard can continue by keyboard.
     if (!isSeen || box.current?.contains(document.activeElement) !== true) return;
     const usesKeyboard = document.activeElement?.matches(':focus-visible') === true;
     box.current.querySelector<HTMLElement>('.main')?.focus();
-    // Focusing scrolls the picture out of view. Only keyboard users need to see the button, so others scroll back.
+    // Focusing the link scrolls the picture out of view. Scroll back, unless a keyboard user needs to see the link.
     if (!usesKeyboard) showPicture();
   }, [isSeen]);
   useEffect(() => {

@@ -11,7 +11,7 @@ import type { Worlds } from '../../worlds/difference.ts';
 import type { Step } from './lesson.ts';
 import { decorateScene, findRun, type RingPosition, stepTimes } from './position.ts';
 
-/** Returns the plan of the other world, and a function that labels the recordings of both. */
+/** Returns the plan of the other world, and a function that labels the two recordings as with or without the rule. */
 export function planOtherWorld({ lesson, schedule, index }: RingPosition, worlds: NonNullable<Step['worlds']>) {
   const { plan } = findRun(lesson, schedule, index);
   const keepsRule = JSON.stringify(plan.setup) === JSON.stringify(worlds.withRule.setup);

@@ -1,4 +1,4 @@
-/** The user's actions in the Consistency view. They are encoded in the address, so a link reproduces them. */
+/** The user's actions in the Consistency view. They are encoded in the URL, so a link reproduces them. */
 import { LEVELS, type Level } from '@polder/core/registers';
 
 export type Action = { readonly afterUs: number } & (
@@ -12,7 +12,7 @@ export interface Plan {
   /** The read and write quorum sizes (R and W) in the comparison of quorums. */
   readonly reads: number;
   readonly writes: number;
-  /** The actions. Each happens `afterUs` after the previous one. */
+  /** Each action happens `afterUs` after the previous one. */
   readonly acts: readonly Action[];
 }
 
@@ -41,7 +41,7 @@ export function formatPlan({ members, reads, writes, acts }: Plan): string {
   return [`${members}.${reads}.${writes}`, ...texts].join('~');
 }
 
-/** Parses a plan from an address. Returns the default plan if it is missing or malformed. */
+/** Parses a plan from a URL. Returns the default plan if it is missing or malformed. */
 export function parsePlan(text: string): Plan {
   const [counts = '', ...texts] = text.split('~');
   const [members = 0, reads = 0, writes = 0] = /^\d\.\d\.\d$/.test(counts) ? counts.split('.').map(Number) : [];

@@ -40,7 +40,7 @@ describe('a register on five replicas', () => {
     });
   });
 
-  test('the caption names the lagging replicas if their results at one level differ', () => {
+  test('the caption names the lagging replicas if they return different results at the same level', () => {
     const moment = play(cut, write(4, 'strong')).find(
       ({ versions }) => versions.filter(({ isNewest }) => isNewest).length === 2,
     );

@@ -19,7 +19,7 @@ export interface TableProps {
   readonly levels?: readonly Level[];
   /** The read result to highlight. */
   readonly read?: { readonly member: number; readonly level: Level } | null;
-  /** Whether the table is read-only, so that the user cannot choose where to write. */
+  /** If set, the user cannot choose where to write. */
   readonly isStill?: boolean;
 }
 

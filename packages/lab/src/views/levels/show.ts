@@ -50,7 +50,7 @@ export function step(direction: 1 | -1): void {
   momentIndex.value = Math.max(0, Math.min(moments.value.length - 1, momentIndex.value + direction));
 }
 
-/** Returns the time between the last action and one that the user would add now. */
+/** Returns the `afterUs` for an action added now: the time since the previous action. */
 export function nowUs(): number {
   const moment = moments.value[momentIndex.value];
   const isLast = momentIndex.value >= moments.value.length - 1;

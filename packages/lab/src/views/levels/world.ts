@@ -249,7 +249,7 @@ function createSimulation(
   return simulation;
 }
 
-/** Captures each member's host, whose tags reveal when it has a new version. */
+/** Captures each member's host, so that its tags can be polled for new versions. */
 function captureHosts(protocol: Protocol<RegistersTypes>, hosts: Map<number, RegistersHost>): Protocol<RegistersTypes> {
   return {
     ...protocol,

@@ -3,8 +3,8 @@ import { batch, signal } from '@preact/signals';
 import type { LiveAction, LiveState } from '../../../live-api.d.ts';
 
 /**
- * `absent`: this server watches no cluster. `closed`: the page's address lacks the server's secret. `locked`: the cluster
- * requires a login. `lost`: the server does not answer.
+ * `absent`: this server watches no cluster. `closed`: the page's URL lacks the server's secret. `locked`: the cluster
+ * requires a login. `lost`: the server does not respond.
  */
 export type Phase = 'connecting' | 'watching' | 'lost' | 'locked' | 'closed' | 'absent';
 

@@ -1,4 +1,4 @@
-/** Summarizes the health of a real cluster in a headline (`main`) and its consequence (`more`). */
+/** Summarizes the health of a real cluster in a headline and a sentence about the consequences. */
 import type { LiveState } from '../../../live-api.d.ts';
 import type { Words } from '../../ring/names.tsx';
 import { findLeader, type Scene, type SceneMember } from '../../run/scene.ts';

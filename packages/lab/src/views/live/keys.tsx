@@ -167,7 +167,7 @@ function Value({
   const facts = [
     isCurrent ? 'now' : '',
     `revision ${formatCount(revision)}`,
-    isText ? '' : 'no text, in hexadecimal',
+    isText ? '' : 'binary, in hexadecimal',
     shownBytes < sizeBytes ? `the first ${formatCount(shownBytes)} of ${formatCount(sizeBytes)} bytes` : '',
     lease === null ? '' : `lease ${lease}`,
   ];

@@ -93,7 +93,7 @@ const NO_CLUSTER_TEXTS = {
   absent: [
     'There is no real cluster behind this page.',
     <>
-      Files alone cannot watch one. Run <code>npx polder up</code>, or <code>npx polder lab --endpoints host:port</code>{' '}
+      A static page cannot watch one. Run <code>npx polder up</code>, or <code>npx polder lab --endpoints host:port</code>{' '}
       for a cluster that runs already. Then open the address that the command prints.
     </>,
   ],

@@ -16,7 +16,7 @@ import {
 export interface ChartProps extends ChartInput {
   /** The time whose values are shown above the curves. */
   readonly atMs: number;
-  /** The legend text of the `before` curve. */
+  /** The legend text for the previous run's curve. */
   readonly previousRunLabel: string;
   /**
    * Called when the user picks another moment. If absent, the curves end at `atMs`, because the rest is not known yet.

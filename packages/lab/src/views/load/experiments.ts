@@ -27,13 +27,13 @@ export const WORKERS = 8;
 export const LIMIT_RANGE = { min: 1, max: WORKERS } as const;
 const DEFAULT_LIMIT = 3;
 
-/** Formats an experiment for the page's address, such as `herd.jitter` or `shop.bulkhead.3`. */
+/** Formats an experiment for the page's URL, such as `herd.jitter` or `shop.bulkhead.3`. */
 export function formatExperiment({ type, ...settings }: Experiment): string {
   const parts = Object.entries(settings).flatMap(([name, value]) => (value === true ? name : value || []));
   return [type, ...parts].join('.');
 }
 
-/** Parses an experiment from an address. Returns null for the default experiment, the outage. */
+/** Parses an experiment from a URL. Returns null for the default experiment, the outage. */
 export function parseExperiment(text: string): Experiment | null {
   const [type, ...parts] = text.split('.');
   if (type === 'herd') return { type, backoff: parts.includes('backoff'), jitter: parts.includes('jitter') };

@@ -14,7 +14,7 @@ export interface FleetResult {
 export const fleetResult = signal<FleetResult | null>(null);
 
 let worker: Worker | null = null;
-/** The settings that the worker is computing, and those requested since. */
+/** The settings that the worker is simulating, and the latest settings requested in the meantime. */
 let [runningSettings, pendingSettings]: [Settings | null, Settings | null] = [null, null];
 
 /** Requests a recomputation with these settings. While a slider moves, only the latest settings are computed. */

@@ -42,12 +42,12 @@ export function toFleetOptions({ retries, budget, breaker, load, outageS }: Sett
 
 const SWITCHES = ['retries', 'budget', 'breaker'] as const;
 
-/** Formats settings for the page's address, such as `retries.budget.800.10`. */
+/** Formats settings for the page's URL, such as `retries.budget.800.10`. */
 export function formatSettings(settings: Settings): string {
   return [...SWITCHES.filter((name) => settings[name]), settings.load, settings.outageS].join('.');
 }
 
-/** Parses settings from an address. Missing or malformed ones get their defaults. */
+/** Parses settings from a URL. Missing or malformed ones get their defaults. */
 export function parseSettings(text: string): Settings {
   const parts = text.split('.');
   const numbers = parts.filter((part) => /^\d{1,4}$/.test(part)).map(Number);

@@ -8,7 +8,7 @@ export interface ChartInput {
   readonly before: readonly FleetSample[] | null;
   readonly settings: Settings;
   readonly width: number;
-  /** The available height. On phones the picture takes what it needs. */
+  /** The available height. Ignored on phones, where the panels have fixed heights. */
   readonly height: number;
   /** The upper end of the requests-per-second scale. Default: fitted to the samples. */
   readonly maxSent?: number;
@@ -34,7 +34,6 @@ export interface PanelShape {
   readonly top: number;
   readonly areas: readonly { readonly tone: Tone; readonly path: string }[];
   readonly lines: readonly { readonly tone: Tone; readonly path: string }[];
-  /** The labels of the y axis. */
   readonly marks: readonly { readonly y: number; readonly text: string }[];
   /** The y coordinate of the backend's capacity, if the panel shows it. */
   readonly full?: number;
@@ -54,7 +53,7 @@ const NARROW_WIDTH = 560;
 const TITLE_HEIGHT = 52;
 const NARROW_TITLE_HEIGHT = 60;
 const AXIS_HEIGHT = 34;
-/** Heights of the panels on a phone, and their shares of larger screens. */
+/** The panels' heights: in pixels on a phone, and as fractions of the available height on larger screens. */
 const NARROW_HEIGHTS = [84, 84, 54] as const;
 const HEIGHT_FRACTIONS = [0.4, 0.4, 0.2] as const;
 const MIN_HEIGHT = 380;

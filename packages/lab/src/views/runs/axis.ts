@@ -2,7 +2,7 @@
 
 import type { ChartClock } from '@polder/core/clocks';
 
-/** Longer gaps take more space, up to this many steps. */
+/** Longer gaps take more space, up to this many axis units (steps). */
 const MAX_GAP_STEPS = 4;
 /** The margin on both sides of a highlighted moment. */
 const MARGIN_STEPS = 3.6;

@@ -68,7 +68,7 @@ export function historyChart(events: readonly HistoryEvent[], key: string | null
   return builder.finish(Math.max(1, x), null);
 }
 
-// ── Logs. Their axis is logical time: each event is right of all its causes ──────────────────────────────────────────
+// ── Logs. Their axis is logical time: each event lies to the right of its causes ─────────────────────────────────────
 
 const MAX_LABEL_LENGTH = 28;
 

@@ -6,7 +6,7 @@ export const HEAD_BYTES = 4_096;
 const MAX_BYTES = 500_000_000;
 
 export const ADVICE = 'Open a saved run, a trace, a history or a log with vector clocks.';
-const UNPACK_ADVICE = 'If it contains one, unpack it first.';
+const UNPACK_ADVICE = 'If it contains a run, unpack it first.';
 
 /** Magic numbers, matched against the first bytes read as Latin-1. */
 const SIGNATURES: readonly (readonly [pattern: RegExp, kind: string, advice?: string])[] = [

@@ -17,7 +17,9 @@ export interface ReaderWorker {
   onerror: ((event: { readonly message: string }) => void) | null;
 }
 
-/** The initial width of one step (the unit of the chart's axis), unless the whole file fits with narrower steps. */
+/**
+ * The initial width of one step (the unit of the chart's axis). Steps are narrowed if that makes the whole file fit.
+ */
 const STEP_PX = 32;
 /** Client operations are drawn with their text inside, so they need wider steps. */
 const OPERATION_PX = 56;
@@ -129,7 +131,7 @@ export class Files {
     });
   }
 
-  /** Selects the mark with this ID, in another chart if the current one omits it. */
+  /** Selects the mark with this ID, switching charts if the current chart does not have the mark. */
   goTo(id: MarkId): void {
     const views = this.opened.peek()?.views ?? [];
     const viewIndexes = [this.viewNumber.peek(), ...views.keys()];
@@ -270,8 +272,8 @@ export class Files {
   }
 
   /**
-   * Shows the checker's result. The user may already be exploring the diagram, so it only moves if the finding has a
-   * focus.
+   * Shows the checker's result. The user may already be exploring the diagram, so the view only moves if the finding
+   * points to a mark.
    */
   #onFound(finding: Finding, view: NamedChart | null): void {
     const opened = this.opened.peek();

@@ -149,7 +149,7 @@ export function describeViolation(
   return {
     result: 'broken',
     title: isRegister ? registerTitle(operation, operations, processNoun) : explanation,
-    more: isRegister ? explanation : 'Every order was tried that keeps to the clock.',
+    more: isRegister ? explanation : 'Every order that respects real time was tried.',
     focus: endMarkId(operation),
     order: order.length === 0 ? null : describeOrder(operation, order, isRegister),
     notes: [],

@@ -39,7 +39,7 @@ export interface BarShape extends Pick<ChartBar, 'from' | 'to' | 'text' | 'outco
   readonly y: number;
   readonly width: number;
   readonly height: number;
-  /** The text, truncated to fit the bar. Empty if none fits. */
+  /** The text, truncated to fit the bar. Empty if the bar is too small. */
   readonly innerText: string;
   /** Whether there is space for the outcome's icon. */
   readonly hasIcon: boolean;
@@ -319,7 +319,7 @@ export function formatTime(us: number): string {
     : `${(us / 1e6).toFixed(2)} s`;
 }
 
-/** Returns the mark at this point: that of the nearest dot, or the end of a client's operation. */
+/** Returns the mark at this point: the end of the client operation there, or else the nearest dot's mark, or -1. */
 export function markAt({ bars, dots }: Shapes, x: number, y: number): number {
   const bar = bars.findLast(
     (each) => x >= each.x - 4 && x <= each.x + each.width + 4 && y >= each.y - 4 && y <= each.y + each.height + 4,

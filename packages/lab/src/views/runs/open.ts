@@ -106,7 +106,7 @@ function openHistory(name: string, text: string, post: PostToView): void {
   post({ type: 'found', finding, view: keyView(events, finding) });
 }
 
-/** History is the fallback for unrecognized files, so an error must not assume that the file was meant to be one. */
+/** Unrecognized files are parsed as histories, so the error must not assume that the file was meant to be a history. */
 function parseHistory(name: string, text: string): ReturnType<typeof readHistory> {
   try {
     return readHistory(text);

@@ -47,7 +47,7 @@ export interface OpenedFile {
   readonly plan?: Plan | null;
 }
 
-/** A progress report while a file is read. `share` is the completed fraction, from 0 to 1, or null if unknown. */
+/** A progress report while a file is read. `fraction` runs from 0 to 1, and is null if unknown. */
 export interface Progress {
   readonly text: string;
   readonly share: number | null;

@@ -1,4 +1,4 @@
-/** Replays a trace, a seed or the user's changes, and records the story of the run. */
+/** Replays a trace, a seed or the user's changes, and records the run's events for display. */
 import { type ProtocolTypes, type Run, StoryRecorder, type StoryStep, Timeline } from '@polder/core/simulation';
 import { Lane, type RecorderSlot, reapply } from '../../engine/lane.ts';
 import { loadEngine, prepareRun } from '../../engine/prepare-run.ts';

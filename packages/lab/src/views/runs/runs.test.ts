@@ -61,7 +61,7 @@ describe('a saved page', () => {
 
   test('shows its run again, and can play it only if it has a link', async () => {
     const { told, finding } = await openContent(readExample('stale-read.trace.json'), BUG);
-    if (told === null) expect.fail('it is a run');
+    if (told === null) expect.fail('expected the file to be a run');
     const linked = await openContent(await renderPage({ told }, 'https://example.org/lab/#cluster?raft=3&seed=9&at=5'));
     expect(linked.finding).toEqual(finding);
     expect(linked.plan?.setup).toMatchObject({ protocol: 'raft', members: 3, seed: 9 });
@@ -125,7 +125,7 @@ describe('a trace', () => {
     }
   });
 
-  test('changes made on the page are replayed as they happened there', async () => {
+  test('the user’s changes are replayed exactly as they happened on the page', async () => {
     const { run, settle } = newRun();
     run.begin(FIRST_SETUP);
     await settle();
@@ -141,7 +141,7 @@ describe('a trace', () => {
       await settle();
     }
     const { source } = currentRun(run);
-    if (source instanceof Uint8Array) expect.fail('it is a run of the page');
+    if (source instanceof Uint8Array) expect.fail('expected the current run, not a file');
     const { history, steps } = await replay(source, () => {});
     const past = (run.recording?.history ?? []).filter(({ time }) => time <= run.atUs.value);
     expect(past.length).toBeGreaterThan(2);
@@ -254,7 +254,7 @@ describe('a history', () => {
     expect(finding.order?.steps).toHaveLength(2);
   });
 
-  test('reports the assumed initial value, even if its reads are named "get"', async () => {
+  test('reports the assumed initial value, even if the read operations are named "get"', async () => {
     const { title, notes } = (
       await openContent(
         history([
@@ -324,7 +324,7 @@ describe('a file that is not a run', () => {
 });
 
 describe('a log with vector clocks', () => {
-  test('puts each event right of its causes', async () => {
+  test('puts each event to the right of its causes', async () => {
     const chart = getChart(await openContent(readExample('orders.shiviz')));
     expect(chart.lanes.map(({ name }) => name)).toEqual(['shop', 'stock', 'payments', 'mail']);
     expect(chart.arrows.length).toBeGreaterThan(5);
@@ -413,7 +413,7 @@ describe('the diagram', () => {
 });
 
 describe('the open file', () => {
-  /** Returns a `Files` whose worker runs in the test's thread. */
+  /** Returns a `FileViewer` whose worker runs in the test's thread. */
   function createFiles(): Files {
     return new Files(() => {
       const worker: ReaderWorker = {
@@ -437,7 +437,7 @@ describe('the open file', () => {
     own: null,
   });
 
-  test('selects the violation at first, and keeps it selected in another chart', async () => {
+  test('initially selects the violation, and keeps it selected after switching charts', async () => {
     const files = createFiles();
     files.open(file('stale-read.trace.json', BUG));
     await waitUntilRead(files);

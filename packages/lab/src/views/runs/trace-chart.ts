@@ -10,12 +10,12 @@ import { Axis } from './axis.ts';
 import { type ClientLanes, clientLanes } from './file-charts.ts';
 import { formatOperation, truncate, valueText } from './words.ts';
 
-/** How far a client's operation extends before its replica receives it and after the response, in axis steps. */
+/** How far a client's operation is drawn beyond the replica's handling of it, on both sides, in axis steps. */
 const CLIENT_OFFSET = 3.4;
 
 /**
- * Returns the ID of a mark, which is a point on the chart. All steps of one replica at one time share it, whether or
- * not all are drawn.
+ * Returns the ID of a mark, which is a point on the chart. All steps of one replica at the same time share one ID, even
+ * if some of them are not drawn.
  */
 export function momentId({ atUs, member }: Pick<StoryStep, 'atUs' | 'member'>): number {
   return atUs * MAX_MEMBERS + member;
@@ -36,7 +36,7 @@ class TraceChart {
   /** The mark of each step at a replica. */
   readonly #marks = new Map<number, number>();
   readonly #memberByStep = new Map<number, number>();
-  /** The client's mark of each operation in progress, by client. */
+  /** Each client's operation in progress, with the mark at which it began. */
   readonly #pending = new Map<number, { readonly mark: number; readonly step: StoryStep }>();
 
   constructor(steps: readonly StoryStep[], members: number) {

@@ -44,8 +44,8 @@ function DiagramPanel(): JSX.Element {
 }
 
 /**
- * Opens the file or example named in the URL. Otherwise opens the page's run if it comes from a bug search or a trace,
- * or has a violation. Falls back to an example.
+ * Opens the file or example named in the URL. Otherwise opens the page's run, if that run has a violation or comes from
+ * a bug search or a trace. Falls back to an example.
  */
 async function openInitial(run: RunStore): Promise<void> {
   const [, path, name] = SERVED_FILE.exec(run.viewState.peek()) ?? [];
@@ -71,7 +71,7 @@ async function openInitial(run: RunStore): Promise<void> {
   files.open(currentRun(run));
 }
 
-/** `polder lab FILE` serves the file, and names it in the address. */
+/** `polder lab FILE` serves the file, and names it in the URL. */
 const SERVED_FILE = /^(file-[\w-]+)\/(.+)$/;
 
 async function openServed(path: string, name: string): Promise<void> {

@@ -20,7 +20,7 @@ export interface BugScenario {
   readonly isVisible: (run: AnyRun, report: RunReport, writeIndexes: WriteIndexes) => boolean;
   /** Returns the acknowledged values that a run is about to lose. */
   readonly lostWrites?: (report: RunReport, writeIndexes: WriteIndexes) => readonly unknown[];
-  /** The labels of messages and states, if they differ from other runs of the protocol. */
+  /** The labels of messages and states, if the scenario does not use the protocol's usual labels. */
   readonly adapter?: ProtocolAdapter;
 }
 
@@ -41,8 +41,8 @@ export function loadBugScenario({ protocol }: ZooBug): Promise<BugScenario> {
 }
 
 /**
- * Returns a factory (`campaign`) for the scenario that a trace names, or null if it is not a zoo scenario. With
- * `keepsRule`, the bug is not injected.
+ * Returns a factory (`campaign`) for the scenario that a trace names, or null if that is not a zoo scenario. With
+ * `omitsBug`, the bug is not injected.
  */
 export async function findTraceCampaign(
   name: string,

@@ -24,7 +24,7 @@ function inputsUntil({ history, faults }: Recording, untilUs: number) {
 
 function expectClientReportsLoss({ seed, recording, story, drawn, last }: FailingRun): void {
   const value = last.lost.slice('x='.length);
-  const saved = story.find(({ title }) => title === `x = ${value} is saved`) ?? expect.fail(`seed ${seed} never saves`);
+  const saved = story.find(({ title }) => title === `x = ${value} is saved`) ?? expect.fail(`seed ${seed} never commits the write`);
   const read = recording.history.at(-1);
   expect(read, `seed ${seed}`).toMatchObject({ type: 'ok', f: 'read', key: 'x' });
   expect(String(read?.value), `seed ${seed}`).not.toBe(value);

@@ -6,7 +6,10 @@ import type { ZooBug } from './bugs.ts';
 
 type Script = readonly ScriptStep[];
 
-/** The delays to try between the loss and healing the network. If it heals too soon, the lost write may reappear. */
+/**
+ * The delays to try between losing the write and healing the network. If the network heals too soon, the lost write may
+ * reappear.
+ */
 const HEAL_DELAYS_US = [40_000, 600_000] as const;
 /**
  * Delays after the network heals. Replicas that detect the inconsistency stop, so they are restarted before the client
@@ -35,8 +38,8 @@ export function extendUntilRead(bugScenario: BugScenario, bug: ZooBug, trace: Tr
 }
 
 /**
- * Returns the run's script, followed by variants in which fewer operations use `x`. Other writes can mask the loss: one
- * with an unknown outcome may take effect at any time, and a later one may overwrite the value.
+ * Returns the run's script, followed by variants in which fewer operations use `x`. Other writes can mask the loss: a
+ * write with an unknown outcome may take effect at any time, and a later write may overwrite the value.
  */
 function candidateScripts({ trace, faultTimes, healedAtUs, history }: RunReport, lost: readonly unknown[]): Script[] {
   // Adds the simulator's own final repairs, which not every trace contains.

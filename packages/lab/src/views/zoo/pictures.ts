@@ -26,7 +26,9 @@ export interface Picture {
 export const PICTURE = { width: 160, height: 124, disc: 13, river: 12 } as const;
 const RADIUS = { x: 44, y: 40 } as const;
 
-/** Builds a thumbnail of a scene. `lost` is the label of a committed entry that is lost at this moment, or empty. */
+/**
+ * Builds a thumbnail of a scene. `lostWrite` is the label of a committed entry that is lost at this moment, or empty.
+ */
 export function buildThumbnail(scene: Scene, lost = ''): Picture {
   const layout = smallLayout(scene.members.length);
   const members = scene.members.map((member): PictureMember => {
@@ -96,7 +98,7 @@ export interface SeedStripInput {
   readonly height: number;
 }
 
-/** The strip has space for at least this many lines. With more, they move closer together. */
+/** The strip has space for at least this many lines. Beyond that, the lines are drawn closer together. */
 const LINES_MIN = 100;
 
 export function layOutSeedStrip({ trials, shown, width, height }: SeedStripInput): SeedStrip {

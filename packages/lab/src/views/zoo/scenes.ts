@@ -12,8 +12,8 @@ import type { Difference, Worlds } from '../../worlds/difference.ts';
 import type { StoryMoment } from './story.ts';
 
 /**
- * Adds the story's clients to a scene, and marks the lost write. `operations` are those that the client figures
- * display.
+ * Adds the story's clients to a scene, and marks the lost write. `operations` lists the requests that the client
+ * figures display.
  */
 export function decorateScene(scene: Scene, story: readonly StoryMoment[], operations = storyRequests(story)): Scene {
   const { lost = '', isEnd = false } = story.findLast(({ atUs }) => atUs <= scene.atUs) ?? {};
@@ -72,8 +72,8 @@ function isSameOperation(a: ClientOperation, b: ClientOperation): boolean {
 }
 
 /**
- * Returns the scene's clients. Their lines are hidden during a partition, because a line across it would suggest that
- * it leaks.
+ * Returns the scene's clients. During a partition, their lines to the replicas are hidden, because a line across the
+ * partition would suggest that messages get through.
  */
 function sceneClients(
   { members, atUs, cuts }: Scene,

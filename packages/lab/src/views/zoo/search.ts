@@ -10,7 +10,7 @@ export interface SearchRequest {
 
 export type SearchResponse =
   | { readonly type: 'tried'; readonly trial: Trial }
-  /** `short` is null if the run cannot be shown. */
+  /** `shrunk` is null if the run cannot be shown. */
   | { readonly type: 'shortened'; readonly short: ShrunkRun | null };
 
 /** A worker, or a test double. */

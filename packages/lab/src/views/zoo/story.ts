@@ -15,12 +15,12 @@ import type { ZooBug } from './bugs.ts';
 interface MomentText {
   /** The caption of the thumbnail. */
   readonly title: string;
-  /** The headline. `more` is the explanation below it. */
+  /** `detail` is the explanation below the headline. */
   readonly main: Words;
   readonly more: Words;
 }
 
-/** A moment of the story. `asked` lists the client requests that its text mentions. */
+/** A moment of the story. `operations` lists the client requests that its text mentions. */
 interface RequestMoment extends MomentText {
   readonly atUs: number;
   readonly asked: readonly ClientOperation[];
@@ -29,7 +29,7 @@ interface RequestMoment extends MomentText {
 export interface StoryMoment extends RequestMoment {
   /** Whether the violation occurs here. */
   readonly isEnd: boolean;
-  /** The committed write that is lost here, as its log label, or empty. */
+  /** The log label of the committed write that is lost at this moment, or empty. */
   readonly lost: string;
 }
 
@@ -242,8 +242,8 @@ export function findMomentIndex(story: readonly StoryMoment[], atUs: number): nu
 }
 
 /**
- * Returns the recording's moments, plus one for the commit of `lost` if it is missing. The recorder omits a commit at
- * an index that was committed before.
+ * Returns the recording's moments, adding the commit of the `lost` write if that moment is missing. The recorder omits
+ * a commit at an index that was committed before.
  */
 function momentsWithCommit({ moments, history }: Recording, lost: string): readonly Moment[] {
   const acknowledged = history.find(
@@ -271,10 +271,10 @@ function listMilestones(recording: Recording, endUs: number, lost: string): Mile
 
 type Details = NonNullable<TracedViolation['details']>;
 
-/** The story's last moment. If a client got a wrong response, its read is the last element of `asked`. */
+/** The story's last moment. If a client got a wrong response, its read is the last element of `operations`. */
 type FinalMoment = MomentText & Partial<Pick<StoryMoment, 'lost' | 'asked'>>;
 
-/** Describes the violation. `before` describes the faults since the story's previous moment. */
+/** Describes the violation. `faultWords` describes the faults since the story's previous moment. */
 function describeEnd(
   recording: Recording,
   { rule, details = {} }: TracedViolation,

@@ -32,7 +32,10 @@ const MAX_SHRINK_ATTEMPTS = 300;
  */
 const MIN_REPLICAS = { pbft: 4, others: 3 } as const;
 
-/** The simulator's invariants for each guarantee. A run that violates another one would be explained wrongly. */
+/**
+ * The simulator's invariants for each guarantee. Runs that violate any other invariant are skipped, because the story
+ * would explain them wrongly.
+ */
 const RULES: { readonly [guarantee in Guarantee]: readonly string[] } = {
   'one leader': ['Election Safety'],
   'saved writes stay': ['Leader Completeness', 'One value chosen', ONLY_LINEARIZABILITY.rule],

@@ -81,7 +81,7 @@ function BugPicker({ hunt }: { readonly hunt: Hunt }): JSX.Element {
         <div class="caption" aria-live="polite">
           <h1>Looking for a run that goes wrong.</h1>
           <p class="more">
-            Each line is one run. In each, other replicas stop, and the network is cut in other places.
+            Each line is one run. In each, different replicas stop, and the network is cut elsewhere.
           </p>
         </div>
         <div class="acts">

@@ -67,7 +67,7 @@ export const breaker: PictureLesson<'calls'> = {
           breakerStates(seen) === 'closed,open' &&
           getWorld(seen, BELOW).calls.filter(({ outcome, toMs }) => outcome === 'failed' && toMs <= seen.start.atMs)
             .length === 3,
-        'without it, each call takes a second and fails': (seen) =>
+        'without a breaker, each call takes a second and fails': (seen) =>
           allAre(seen, ABOVE, 'failed') && shownCalls(seen, ABOVE).every(({ fromMs, toMs }) => toMs - fromMs === 1_000),
       },
     },
@@ -123,7 +123,7 @@ export const breaker: PictureLesson<'calls'> = {
       because: say`A breaker knows only the results of its own calls. This is its price: it refuses calls that would have worked, as the upper picture shows.`,
       claims: {
         'the second pause is twice as long': (seen) => openDurations(seen).join() === '3,6',
-        'without a breaker they are answered': (seen) => allAre(seen, ABOVE, 'answered'),
+        'without a breaker the calls are answered': (seen) => allAre(seen, ABOVE, 'answered'),
       },
     },
     {

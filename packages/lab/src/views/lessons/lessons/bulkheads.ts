@@ -82,7 +82,7 @@ export const bulkheads: PictureLesson<'calls'> = {
       shows: [toTheEnd],
       because: say`Calls that never end fill any number of workers. Twice as many only buy three more seconds.`,
       claims: {
-        'they stop three seconds later': (seen) =>
+        'payments stop three seconds later': (seen) =>
           Math.round(stopsAtS(askedWorld(seen)) - stopsAtS(upperWorld(seen))) === 3,
         'all 16 wait for reviews': (seen) => count(askedWorld(seen), 'review', 'waiting') === 16,
       },

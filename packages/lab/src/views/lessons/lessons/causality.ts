@@ -46,7 +46,7 @@ export const causality: PictureLesson<'clocks'> = {
           [
             'No, it was sent later',
             (seen) => !isOrderFirst(seen),
-            'The two take different ways, and one way can be slow.',
+            'The two take different routes, and one route can be slow.',
           ],
           [
             'No, C gets both together',
@@ -86,7 +86,7 @@ export const causality: PictureLesson<'clocks'> = {
       shows: [sort('wall')],
       because: say`The clock of ${B} is slow. So this log says that ${B} took the order before the customer existed, and blames the wrong computer.`,
       claims: {
-        'the order stands above the creation of its customer': (seen) =>
+        'the order is listed above the creation of its customer': (seen) =>
           findLine(seen, ORDER) < findLine(seen, CUSTOMER),
         'both lines of B are marked as too early': (seen) => countEarly(seen) === 2,
       },
@@ -114,7 +114,7 @@ export const causality: PictureLesson<'clocks'> = {
       shows: [sort('lamport')],
       because: say`Now no line stands above its cause, so the log tells the truth: ${B} did nothing wrong, and ${C} really got the order first.`,
       claims: {
-        'no line stands above its cause': (seen) =>
+        'no line is listed above its cause': (seen) =>
           countEarly(seen) === 0 && findLine(seen, CUSTOMER) < findLine(seen, ORDER),
       },
     },
@@ -131,7 +131,7 @@ export const causality: PictureLesson<'clocks'> = {
           [
             'Yes, it stands above it',
             ({ start }) => start.relation === 'after',
-            'Every cause stands above its effect, but not all that stands above is a cause.',
+            'Every cause stands above its effect, but not every earlier line is a cause.',
           ],
           ['No, the order never heard of it', ({ start }) => start.relation === 'concurrent'],
           [
@@ -144,7 +144,7 @@ export const causality: PictureLesson<'clocks'> = {
       shows: [{ type: 'mark', events: [ORDER_AT_C], pasts: true }],
       because: say`The order knows one event of ${A}, and the backup is the second. Only the events that are not faded can have led to it: they are its causal history.`,
       claims: {
-        'the backup stands above the order': (seen) => findLine(seen, BACKUP) < findLine(seen, ORDER),
+        'the backup is listed above the order': (seen) => findLine(seen, BACKUP) < findLine(seen, ORDER),
         'the backup has 2 0 0, and the order at C 1 2 1': ({ end }) =>
           end.events[3]?.vector.join() === '2,0,0' && end.events[4]?.vector.join() === '1,2,1',
         'its history is the customer at A and B, and the order': ({ end }) => end.known.join() === '0,1,2,4',

@@ -121,7 +121,7 @@ export const chaos: PictureLesson<'seeds'> = {
         { type: 'searches', tests: [] },
         { type: 'runs', runs: [FAILING, { ...FAILING, title: `Seed ${SEED} once more` }] },
       ],
-      says: say`The test runs in a simulator. All its chance, each cut and each delay, is computed from one number: the seed, here 11.`,
+      says: say`The test runs in a simulator. All its randomness, each cut and each delay, is computed from one number: the seed, here 11.`,
       question: {
         asks: 'You run seed 11 twice. What does the second run do?',
         options: [
@@ -159,7 +159,7 @@ export const chaos: PictureLesson<'seeds'> = {
           [
             'It fails at the same moment',
             (seen) => failsAgain(seen) && isSameMoment(seen),
-            'The seed fixes the bad luck, not what the code makes of it.',
+            'The seed decides which faults happen, not how the code handles them.',
           ],
           [
             'It fails a little later',

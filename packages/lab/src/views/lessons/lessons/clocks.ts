@@ -163,7 +163,7 @@ export const clocks: PictureLesson<'clocks'> = {
         ],
       },
       shows: [{ type: 'mark', events: [sendYes as typeof receiveLunch, noteAtC], pasts: true }],
-      because: say`Each has a 0 where the other one counts. Such events are called concurrent: neither can have caused the other.`,
+      because: say`Each has a 0 where the other has more than 0. Such events are called concurrent: neither can have caused the other.`,
       claims: {
         'the answer has 2 2 0, and the note 0 0 1': ({ start }) =>
           vector(start, B, 'Yes') === '2 2 0' && vector(start, C, 'note') === '0 0 1',

@@ -53,13 +53,13 @@ export const elections: Lesson = {
       because: say`${A} loses patience first. Each replica waits for a random time, so two seldom ask at once.`,
       claims: {
         'C leads': ({ start: scene }) => leaderIds(scene).join() === '3',
-        'only A asks': ({ end }) => candidateIds(end).join() === '1',
+        'only A is a candidate': ({ end }) => candidateIds(end).join() === '1',
       },
     },
     {
       name: 'Votes',
       before: [],
-      says: say`${A} asks whether it may lead, and then for votes. It has its own.`,
+      says: say`${A} asks whether it may lead, and then asks for votes. It votes for itself.`,
       question: {
         asks: 'How many votes does A need to lead?',
         options: [
@@ -141,7 +141,7 @@ export const elections: Lesson = {
       shows: [someoneCampaigns, differ],
       because: say`One asks whether it may lead and the other agrees, but it takes three before the real vote begins. So two sides never have a leader each in the same term.`,
       claims: {
-        'one of the two asks': ({ end }) => candidateIds(end).length === 1,
+        'one of the two is a candidate': ({ end }) => candidateIds(end).length === 1,
         'A leads': ({ end }) => leaderIds(end).join() === '1',
       },
     },
@@ -168,12 +168,12 @@ export const elections: Lesson = {
       shows: [someoneLeads, wait(40)],
       because: say`Three votes are enough. ${A} has noticed that it reaches no majority, and leads no more.`,
       claims: {
-        'A leads no more': ({ end }) => member(end, A).role !== 'leader',
+        'A no longer leads': ({ end }) => member(end, A).role !== 'leader',
       },
     },
   ],
   learned: [
-    'Who hears no leader for a while asks for votes.',
+    'A replica that hears no leader for a while asks for votes.',
     'A majority of votes makes a leader. Each replica has one vote per term.',
     'The highest term counts, so an old leader steps back.',
   ],

@@ -148,7 +148,7 @@ export const figure8: Lesson = {
       because: say`${B} counts copies only of writes from its own term, such as x = 3. Next, you will see why.`,
       claims: {
         'x = 1 is from term 2': ({ start: before }) => member(before, B).log[0]?.term === 2,
-        'B leads in term 4, from which x = 3 is': ({ start: before }) =>
+        'B leads in term 4, the term of x = 3': ({ start: before }) =>
           member(before, B).term === 4 && member(before, B).log[1]?.term === 4,
       },
     },

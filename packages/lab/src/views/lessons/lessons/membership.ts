@@ -121,7 +121,7 @@ export const membership: Lesson = {
       shows: [write(C, 2), wait(55)],
       because: say`A majority is more than half. Four replicas can lose only one, the same as three, so most clusters have three or five.`,
       claims: {
-        'four vote': ({ end }) => votersFor(end, C) === '1,2,3,4',
+        'there are four voters': ({ end }) => votersFor(end, C) === '1,2,3,4',
         'C and D run': ({ end }) => running(end).join() === '3,4,5',
       },
     },
@@ -140,8 +140,8 @@ export const membership: Lesson = {
       shows: WRITES,
       because: say`Two of three are a majority, and so are three of five. No replica is in both, so nobody notices that the logs differ.`,
       claims: {
-        'two lead': ({ end }) => leaderIds(end).length === 2,
-        'A and B know of three votes': ({ end }) => votersFor(end, A) === '1,2,3',
+        'there are two leaders': ({ end }) => leaderIds(end).length === 2,
+        'A and B know of three voters': ({ end }) => votersFor(end, A) === '1,2,3',
         'C knows of five': ({ end }) => votersFor(end, C) === '1,2,3,4,5',
       },
     },

@@ -106,15 +106,15 @@ export const partition: Lesson = {
           [
             'On both sides',
             ({ end }) => isSaved(end, 3) && isSaved(end, 1),
-            'Then each side would have another x, and clients would get answers that contradict each other.',
+            'Then each side would have a different x, and clients would get answers that contradict each other.',
           ],
           ['Nowhere', ({ end }) => replicasWith(end, 3).length > 0 && !isSaved(end, 3) && !isSaved(end, 1)],
         ],
       },
       shows: [write(A, 3), wait(60)],
-      because: say`No side has three. Raft rather stands still than let two sides save different things.`,
+      because: say`No side has three. Raft would rather stand still than let two sides save different things.`,
       claims: {
-        'four run': ({ end }) => running(end).length === 4,
+        'four replicas are running': ({ end }) => running(end).length === 4,
         'nobody is answered': ({ recording, end }) => !isAnswered(recording, end, 3) && !isAnswered(recording, end, 1),
       },
     },
@@ -127,7 +127,7 @@ export const partition: Lesson = {
         options: [
           ['Both hear “saved”', ({ recording, end }) => isAnswered(recording, end, 1) && isAnswered(recording, end, 3)],
           [
-            'Only that of x = 3',
+            'Only x = 3 gets an answer',
             ({ recording, end }) => !isAnswered(recording, end, 1) && isAnswered(recording, end, 3),
             'x = 1 went to the old leader, but C has kept it and knows the new one now.',
           ],
@@ -142,7 +142,7 @@ export const partition: Lesson = {
       because: say`There is a majority again, and ${C} passes x = 1 on to the leader. The writes were late, but nobody was told anything wrong.`,
       claims: {
         'each write is in the log once': ({ end }) => logText(end, A).split(' ').length === 3,
-        'all that run have both': ({ end }) =>
+        'all running replicas have both writes': ({ end }) =>
           running(end).every((id) => replicasWith(end, 1).includes(id) && replicasWith(end, 3).includes(id)),
       },
     },
@@ -150,6 +150,6 @@ export const partition: Lesson = {
   learned: [
     'Only a side with a majority can save writes.',
     'The other side gives no answer rather than a wrong one.',
-    'This is the choice of CAP. A store that is cut answers everywhere, or never contradicts itself.',
+    'This is the choice of CAP. During a cut, a store can answer everywhere or stay consistent, not both.',
   ],
 };

@@ -55,7 +55,7 @@ export const paxos: Lesson = {
         ],
       },
       shows: [stop(C), someoneLeads, allFollow, wait(20)],
-      because: say`${A} asks for promises with a higher number. Who gives one ignores all lower numbers from then on.`,
+      because: say`${A} asks for promises with a higher number. A replica that promises ignores all lower numbers from then on.`,
       claims: {
         'C leads at first': ({ start: before }) => leaderIds(before).join() === '3',
         'A leads': ({ end }) => leaderIds(end).join() === '1',
@@ -81,13 +81,13 @@ export const paxos: Lesson = {
       },
       shows: [
         someoneLeads,
-        until('all that run have x = 1', (scene) => [B, D, E].every((id) => replicasWith(scene, 1).includes(id))),
+        until('all running replicas have x = 1', (scene) => [B, D, E].every((id) => replicasWith(scene, 1).includes(id))),
         wait(50),
       ],
-      because: say`${D} needs three promises to lead, so also that of ${B}. With it, ${B} tells what it has accepted, and ${D} finishes that first.`,
+      because: say`${D} needs three promises to lead, including one from ${B}. In its promise, ${B} tells what it has accepted, and ${D} finishes that first.`,
       claims: {
         'only A and B have x = 1 at first': ({ start: before }) => replicasWith(before, 1).join() === '1,2',
-        'D leads, and B has promised it that': ({ recording, start: { atUs }, end }) =>
+        'D leads, with a promise from B': ({ recording, start: { atUs }, end }) =>
           leaderIds(end).join() === '4' &&
           recording.flights.some(
             ({ from, to, kind, sentUs }) => from === B && to === D && kind === 'promise' && sentUs > atUs,

@@ -49,7 +49,7 @@ function repliesTo(
     .sort((a, b) => a.atUs - b.atUs);
 }
 
-/** Counts the replicas that sent the reply that D's client accepted, including D, whose reply is local. */
+/** Counts the matching replies that D's client had when it accepted the result, including D's own local reply. */
 function countReplies(seen: Observation): number {
   const acceptedUs = acceptedAtUs(seen.recording, seen);
   const answer = readResultAt(seen.end, D);
@@ -113,7 +113,7 @@ export const pbft: Lesson = {
         withoutRule: { setup: THREE, note: 'two of three are enough' },
       },
       before: [wait(60), lie(A), wait(31), write(A, 1), write(A, 2), write(A, 3), differ],
-      says: say`PBFT, a protocol against liars, takes four replicas: a write counts once three say the same. In both worlds, ${A} tells each replica of another write.`,
+      says: say`PBFT, a protocol against liars, takes four replicas: a write counts once three say the same. In both worlds, ${A} tells each replica of a different write.`,
       question: {
         asks: 'The three replicas go wrong again. What do the four save?',
         options: [

@@ -182,6 +182,6 @@ export const reads: Lesson = {
   learned: [
     'A leader can be replaced without noticing. So its own copy may be old.',
     'Before it answers a read, it asks a majority whether it still leads.',
-    'A lease saves this question, but trusts the clocks. Polder uses leases only if you switch them on.',
+    'A lease avoids this question, but trusts the clocks. Polder uses leases only if you switch them on.',
   ],
 };

@@ -1,4 +1,4 @@
-/** Loads and animates the picture of a lesson that has its own. */
+/** Loads and animates a lesson's custom picture. */
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import type { PicturePosition } from '../position.ts';

@@ -21,11 +21,11 @@ describe.each(lessons.map((lesson) => [lesson.id, lesson] as const))('the lesson
     ).toHaveLength(1);
     expect(
       step.question.options.filter(([, , whyNot]) => whyNot === undefined),
-      'Each wrong answer says why',
+      'Each wrong answer needs an explanation',
     ).toEqual(right);
     // The page gets the frames from a worker.
     expect(structuredClone(frames)).toEqual(frames);
     const { frameMs } = await STAGES[lesson.picture]();
-    expect((frames.length - asked) * frameMs, 'Nobody watches longer').toBeLessThan(12_000);
+    expect((frames.length - asked) * frameMs, 'The step takes too long to play').toBeLessThan(12_000);
   });
 });

@@ -7,7 +7,7 @@ export interface Script {
   readonly picture: PictureId;
   /** The parts of all earlier steps. */
   readonly past: readonly unknown[];
-  /** The parts that lead up to the question. `shows` has those that reveal the answer. */
+  /** The parts that lead up to the question. `answerCues` holds the parts that reveal the answer. */
   readonly before: readonly unknown[];
   readonly shows: readonly unknown[];
 }

@@ -166,7 +166,7 @@ export const FAULT_MIXES = {
   clocks: [CLOCK_JUMPS],
 } as const satisfies Readonly<Record<string, readonly FaultSource[]>>;
 
-/** Returns the members in the order of the ring, beginning with this one, in a random direction. */
+/** Returns the members in ring order, starting at `first`, in a random direction. */
 function ringFrom(ids: readonly number[], first: number, random: RandomInt): number[] {
   const step = random(2) === 0 ? 1 : ids.length - 1;
   return ids.map((_, i) => ids[(first - 1 + i * step) % ids.length] as number);

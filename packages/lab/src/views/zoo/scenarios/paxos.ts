@@ -17,12 +17,12 @@ import { lostValues, recordWrites, SINGLE_KEY_WORKLOAD, SLOW_DISKS, WRITE_ONLY_W
 
 type Rules = NonNullable<PaxosSimulationOptions['sabotage']>['rules'];
 
-/** Turns off extensions to the papers, which would mask some of the bugs. */
+/** Turns off extensions that are not in the Paxos papers, because they would mask some of the bugs. */
 const BASIC_PAXOS_RULES: Rules = { sticksToLeader: () => false, checksQuorum: () => false };
 
 /**
- * The bug in which the last promise wins regardless of its ballot. It spares a leader's initial no-op entry, whose loss
- * is harmless but would end the run.
+ * The bug in which the last promise wins regardless of its ballot. A leader's initial no-op entry is exempt, because
+ * losing it is harmless but would end the run.
  */
 const LAST_PROMISE_WINS: Rules = {
   binds: (reported, known) => known.entry.origin !== null || reported.ballot > known.ballot,

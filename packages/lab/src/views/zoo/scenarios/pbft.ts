@@ -10,7 +10,9 @@ const BASE_WORKLOAD = direct(SINGLE_KEY_WORKLOAD.name, SINGLE_KEY_WORKLOAD.model
   SINGLE_KEY_WORKLOAD.begin(choice),
 );
 
-/** Ignores the values in write responses, because a forged one proves nothing. Only read results are checked. */
+/**
+ * Ignores the values in write responses, because a forged write response proves nothing. Only read results are checked.
+ */
 const WORKLOAD: typeof BASE_WORKLOAD = {
   ...BASE_WORKLOAD,
   next: (intent, answers) => {

@@ -66,8 +66,8 @@ function createSabotage({ id }: ZooBug, writeIndexes: WriteIndexes, untilRead: b
 }
 
 /**
- * Makes a member forget its commit index on restart, as in the paper. Polder's members persist it, and would keep
- * stopping rather than overwrite a committed write.
+ * Makes a member forget its commit index on restart, as in the paper. Polder's members persist that index, and would
+ * halt after every restart rather than overwrite a committed write.
  */
 function forgetCommitOnRestart(replica: Replica<RaftMessage>): Replica<RaftMessage> {
   const step = replica.step.bind(replica);

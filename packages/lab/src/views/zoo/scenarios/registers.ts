@@ -30,7 +30,7 @@ interface VersionStatus {
 
 const KEY = 'x';
 const DAY_MS = 86_400_000;
-/** Clocks of simulated replicas start at midnight, and may be slow. */
+/** Keeps timestamps from wrapping around: simulated clocks start at midnight, and may run behind. */
 const CLOCK_MARGIN_MS = 10_000;
 
 /** Adds each replica's version to its status. */

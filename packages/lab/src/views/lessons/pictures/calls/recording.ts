@@ -13,7 +13,8 @@ interface HerdSetting extends Pick<Backoff, 'growth' | 'jitter'> {
 }
 
 /**
- * One client, and a service that hangs for a while. The breaker `closes` skips the half-open state; `probes` has it.
+ * One client, and a service that hangs for a while. A `closes` breaker goes straight from open to closed; a `probes`
+ * breaker passes through half-open.
  */
 interface BreakerSetting {
   readonly type: 'caller';
@@ -55,7 +56,7 @@ function applyPart(frame: Frame, part: Part): Frame {
   return { ...buildTimeline(part.worlds), atMs: part.atS * 1_000 };
 }
 
-/** Simulates these worlds, and returns their timeline at its end. */
+/** Simulates these worlds, and returns their timeline with the playhead at the end. */
 export function buildTimeline(settings: readonly Setting[]): Timeline {
   const untilMs = Math.max(...settings.map(({ type }) => UNTIL_MS[type]));
   return { worlds: settings.map(simulateWorld), untilMs, atMs: untilMs };

@@ -1,7 +1,7 @@
 /** The events of all computers as one sortable log. */
 import type { ClockEvent, Frame } from './recording.ts';
 
-/** Vector clocks are not a sort order, because they leave concurrent events unordered. */
+/** The log's sort orders. Vector clocks are not among them, because they leave concurrent events unordered. */
 export type Sorting = 'computer' | 'wall' | 'lamport';
 
 export interface Line {

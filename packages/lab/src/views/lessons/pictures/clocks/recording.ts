@@ -7,6 +7,7 @@ export type Clock = 'wall' | 'lamport' | 'vector';
 
 /** Identifies an event by the computer at which it occurs, and its text. */
 export interface EventName {
+  /** The ID of the computer. */
   readonly at: number;
   readonly text: string;
 }
@@ -18,7 +19,7 @@ export type Part =
   | { readonly type: 'clock'; readonly clock: Clock }
   /**
    * An event at a computer, `minute` minutes after noon: a send, the receipt of the message with this text, or a local
-   * event. If `isAsked` is set, its timestamp is hidden until the next part.
+   * event. If `hidesTimestamp` is set, its timestamp is hidden until the next part.
    */
   | (EventName & {
       readonly type: 'event' | 'send' | 'receive';
@@ -27,7 +28,7 @@ export type Part =
     })
   /** Shows all events as a log, in this sort order. */
   | { readonly type: 'sort'; readonly by: Sorting }
-  /** Highlights events, and with `pasts` also their causal history. */
+  /** Highlights events. With `showsHistory`, also highlights their causal history. */
   | { readonly type: 'mark'; readonly events: readonly EventName[]; readonly pasts: boolean };
 
 export interface ClockEvent extends EventName {
@@ -47,7 +48,7 @@ export interface Frame {
   /** The events in true order, which no computer can observe. */
   readonly events: readonly ClockEvent[];
   readonly isLastAsked: boolean;
-  /** The indexes of the highlighted events. `known` holds the indexes of their causal history. */
+  /** The indexes of the highlighted events. `causalHistory` also holds event indexes. */
   readonly marked: readonly number[];
   readonly known: readonly number[];
   /** The causal relation of the first highlighted event to the second, if there are two. */

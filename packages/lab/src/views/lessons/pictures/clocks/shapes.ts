@@ -9,7 +9,7 @@ export interface EventShape {
   /** The vertical centres of the text and the timestamp, on the side away from the messages. */
   readonly textY: number;
   readonly timeY: number;
-  /** Empty for a receive event, because the send event shows the text, unless the diagram is beside a log. */
+  /** Empty for a receive event, whose send event already shows the text. Beside a log, every event has its text. */
   readonly text: string;
   /** The timestamp, or a question mark. */
   readonly time: string;
@@ -27,7 +27,7 @@ export interface DiagramShapes {
 
 /** The maximum number of events in a lesson. Columns are fixed, so that adding an event does not move the others. */
 const COLUMNS = 7;
-/** Beside a log, each event has a text and needs more space. */
+/** Fewer columns are used beside a log, where every event is labelled and needs more space. */
 const LOG_COLUMNS = 6.2;
 /** Space for the times and texts above the first line, and below the last one. */
 const MARGIN = 64;

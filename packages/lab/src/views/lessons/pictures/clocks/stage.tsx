@@ -77,7 +77,7 @@ function Event({
   );
 }
 
-/** The log's timestamp columns. Those up to and including the current clock's are shown. */
+/** The log's timestamp columns. Columns after the one for the current clock are hidden. */
 const COLUMNS = [
   ['wall', 'time'],
   ['lamport', 'Lamport'],

@@ -1,4 +1,4 @@
-/** One register on five replicas, as in the Consistency view, and the results of reads at each. */
+/** One register on five replicas, as in the Consistency view, and what a read returns at each replica. */
 import type { Level } from '@polder/core/registers';
 import type { Action } from '../../../levels/actions.ts';
 import { type Moment, RegisterWorld } from '../../../levels/world.ts';

@@ -111,7 +111,7 @@ type Tracer = StoreTracer & { readonly onStep: (run: Run<RaftTypes>) => void };
 function runSeed({ bug, trouble }: Test, seed: number, tracer?: Tracer): Run<RaftTypes> {
   const caughtBy = BUGS.find(({ id }) => id === bug)?.caughtBy;
   const injectedBug = caughtBy !== undefined && 'raft' in caughtBy ? caughtBy.raft : undefined;
-  if (bug !== null && injectedBug === undefined) throw new Error(`The zoo has no mistake "${bug}" of Raft.`);
+  if (bug !== null && injectedBug === undefined) throw new Error(`The zoo has no bug "${bug}" for Raft.`);
   const sabotage: Sabotage = { ...noSabotage(), ...injectedBug };
   const options = tapOptions(
     () => tracer ?? null,

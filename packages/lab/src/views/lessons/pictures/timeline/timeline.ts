@@ -58,7 +58,7 @@ export interface Timeline {
   readonly atMs: number;
 }
 
-/** Returns the calls that have begun, as far as they are known at this moment. */
+/** Returns the calls that have begun by `atMs`. Calls still in flight get the outcome `waiting`. */
 export function callsAt({ calls }: World, atMs: number): (Omit<Call, 'outcome'> & Pick<Count, 'outcome'>)[] {
   return calls
     .filter(({ fromMs }) => fromMs <= atMs)
