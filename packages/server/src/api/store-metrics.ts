@@ -22,7 +22,7 @@ export function writeStoreMetrics(store: Store, usage: StorageUsage | null, out:
   out.gauge('etcd_server_version', 'The etcd version that the member reports, as in Status.', [
     [{ server_version: ETCD_VERSION }, 1],
   ]);
-  out.gauge('etcd_cluster_version', 'The same without its last number.', [
+  out.gauge('etcd_cluster_version', 'The reported etcd version, without the patch number.', [
     [{ cluster_version: ETCD_VERSION.replace(/\.\d+$/, '') }, 1],
   ]);
   // As in etcd, these are log indexes and continue across restarts.
@@ -37,7 +37,7 @@ export function writeStoreMetrics(store: Store, usage: StorageUsage | null, out:
   );
   // As in etcd, the quota limits the total size. The file's free pages are reused, so the size in use equals the total.
   out.gauge('etcd_mvcc_db_total_size_in_bytes', 'Size of the data, which the quota limits.', status.sizeBytes);
-  out.gauge('etcd_mvcc_db_total_size_in_use_in_bytes', 'The same: all of it is in use.', status.sizeBytes);
+  out.gauge('etcd_mvcc_db_total_size_in_use_in_bytes', 'Size of the data in use; equals the total.', status.sizeBytes);
   if (usage !== null) {
     out.gauge('polder_store_file_bytes', 'Size of the store’s file.', usage.allocatedBytes);
     out.gauge('polder_store_file_used_bytes', 'Part of the file with data; the rest is reused.', usage.usedBytes);

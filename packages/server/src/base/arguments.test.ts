@@ -71,7 +71,7 @@ describe('deepClone', () => {
     expect(clonedState).toEqual({ at: new Date(5), counts: Float64Array.of(1.5) });
   });
 
-  it('keeps values that cannot be copied', () => {
+  it('passes through values that cannot be copied', () => {
     class Account {
       readonly #balance = 5;
 

@@ -12,8 +12,8 @@ export const CHANNELS = {
   relay: 4,
   /**
    * Greetings: the cluster identity and state that peers exchange after connecting (host/membership/admission.ts). The
-   * handshake's hello frame says whether one follows immediately. A greeting also answers a probe for the member at an
-   * address.
+   * handshake's hello frame says whether a greeting follows immediately. A greeting is also the response to a probe
+   * that asks which member listens at an address.
    */
   greetings: 5,
   alarms: 6,

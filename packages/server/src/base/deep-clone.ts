@@ -1,6 +1,6 @@
 /**
  * Clones the values that callers exchange with an in-process member. Otherwise a caller that mutates such a value would
- * change this member's state, and it would diverge from the others.
+ * change this member's state, making the member diverge from its peers.
  */
 import { types } from 'node:util';
 

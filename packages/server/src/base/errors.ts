@@ -64,7 +64,7 @@ export function rejectionError(reason: Rejection, leader: MemberAddresses | null
 }
 
 export function noQuorumError(): OperationError {
-  const message = 'This member does not reach the majority of the members, so nothing was changed. Ask another member.';
+  const message = 'This member cannot reach a majority of the members, so nothing was changed. Ask another member.';
   return new OperationError('NoLeader', 'notApplied', message);
 }
 

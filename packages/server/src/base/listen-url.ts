@@ -18,5 +18,5 @@ export function parseListenUrl(url: string): ListenAddress | null {
 export const LISTEN_URLS: Kind = kind(
   (value) =>
     Array.isArray(value) && value.length === 1 && typeof value[0] === 'string' && parseListenUrl(value[0]) !== null,
-  'a list of one URL like http://0.0.0.0:2379 (0.0.0.0 and [::] are all networks of this machine)',
+  'a list of one URL like http://0.0.0.0:2379 (0.0.0.0 and [::] bind to all interfaces)',
 );

@@ -5,7 +5,7 @@ export interface MemberAddresses {
   readonly id: number;
   /** Default: 127.0.0.1. */
   readonly peerHost?: string;
-  /** Port for the other members. A single member and members on a `LocalNetwork` need none. */
+  /** Port for peer connections. Not needed in a single-member cluster or on a `LocalNetwork`. */
   readonly peerPort?: number;
   /** Default: 127.0.0.1. */
   readonly clientHost?: string;

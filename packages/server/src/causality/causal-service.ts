@@ -1,6 +1,6 @@
 /**
- * Adds vector clocks to a Node service. Its incoming and outgoing requests carry the clock and are logged. Code that
- * runs while a request is handled can log to the right service without a reference to it.
+ * Adds vector clocks to a Node service. The service's incoming and outgoing requests carry the clock and are logged.
+ * Code that runs while a request is being handled can log events without holding a reference to the service.
  */
 
 import { AsyncLocalStorage } from 'node:async_hooks';
@@ -165,8 +165,8 @@ export class CausalService {
   }
 
   /**
-   * Returns the headers that carry the clock, or none if it is too large. The receiver then misses causal edges, but
-   * records no false ones.
+   * Returns the headers that carry the clock, or no headers if the clock is too large. The receiver then misses some
+   * causal edges, but never records false ones.
    */
   #clockHeaders(clock: VectorClock, existing: Headers): [string, string][] {
     const headers: Record<string, string> = {};

@@ -66,7 +66,7 @@ const eventTexts = (events: EventLog, process: string): string[] =>
   });
 
 test.each(['header', 'baggage'] as const)(
-  'a request through two services is one causal chain, with clocks in a %s',
+  'a request through two services forms one causal chain with %s propagation',
   async (propagation) => {
     const [orders, stock] = [createService('orders', { propagation }), createService('stock', { propagation })];
     const stockUrl = await serve(
@@ -130,7 +130,7 @@ test('simultaneous requests log to the service that handles them, with correct c
   expect(events.size).toBe(30 * 8);
 });
 
-test('outside of a request nothing is logged, unless the service runs the code', async () => {
+test('outside a request, nothing is logged except within service.run', async () => {
   expect(logEvent('nobody hears')).toBeNull();
   const url = await serve((_request, response) => void response.end('plain'));
   expect(await (await causalFetch(url)).text()).toBe('plain');
@@ -190,7 +190,7 @@ test('headers are sent once, and nothing is written after `close`', async () => 
   expect(disk.writes).toBe(before);
 });
 
-test('the file of an earlier start is never extended (G6)', () => {
+test('a restarted process never appends to its earlier log file (G6)', () => {
   const file = join(directory, 'orders.log');
   writeFileSync(file, 'precious');
   expect(() => createService('orders')).toThrow(expect.objectContaining({ code: 'EventLogExists' }));

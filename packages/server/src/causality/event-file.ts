@@ -3,8 +3,8 @@ import { PolderError } from '@polder/core';
 import { formatShiViz, type LoggedEvent, shiVizHeader } from '@polder/core/clocks';
 
 /**
- * Writes the event log of one process as a ShiViz file. Writes are synchronous and take a few microseconds. Otherwise a
- * peer's clock could refer to an event that was lost when this process crashed.
+ * Writes the event log of one process as a ShiViz file. Writes are synchronous, so that a peer's clock never refers to
+ * an event that this process lost in a crash. Each write takes a few microseconds.
  */
 export class EventFile {
   readonly #descriptor: number;

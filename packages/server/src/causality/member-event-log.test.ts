@@ -41,7 +41,7 @@ async function start(members: readonly MemberAddresses[], name: string, extra: P
 function mergeLogs(): EventLog {
   const files = readdirSync(directory).filter((name) => name.endsWith('.shiviz'));
   const [trace, ...others] = readShiViz(files.map((name) => readFileSync(join(directory, name), 'utf8')).join(''));
-  if (trace === undefined || others.length > 0) throw new Error('the files are one trace');
+  if (trace === undefined || others.length > 0) throw new Error('expected the files to form one trace');
   expect(trace.skipped.count).toBe(0);
   if (trace.result.type === 'malformed') throw new Error(JSON.stringify(trace.result.problem));
   return trace.result.log;
@@ -60,7 +60,7 @@ function findAll(log: EventLog, text: RegExp): number[] {
   return Array.from({ length: log.size }, (_, event) => event).filter((event) => text.test(log.event(event).text));
 }
 
-test('the merged log of three members is valid: votes precede each election, and an election each commit', async () => {
+test('in three members’ merged log, votes precede elections and elections precede commits', async () => {
   const members = await loopbackMembers(3);
   const started = await Promise.all(members.map(({ name }) => start(members, name)));
   const [first, other] = started;
@@ -115,9 +115,9 @@ test('members with and without a log form one cluster, and each start has its ow
   ).toEqual(['m1-2.shiviz', 'm1.shiviz']);
 });
 
-test.runIf(process.platform !== 'win32')('only the owner may read a log, because it names keys', async () => {
+test.runIf(process.platform !== 'win32')('only the owner may read a log, because it contains key names', async () => {
   const [self] = await loopbackMembers(1);
-  if (self === undefined) throw new Error('there is one member');
+  if (self === undefined) throw new Error('expected one member');
   await start([self], self.name);
   expect(statSync(logPath(self.name)).mode & 0o777).toBe(0o600);
 });

@@ -35,6 +35,7 @@ export interface MemberEventLogOptions extends EventLogOptions {
   readonly member: string;
   /** The consensus protocol, for decoding its frames. Default: Raft. */
   readonly protocol?: MemberProtocol;
+  /** Returns the name of the member with this id. */
   readonly nameOf: (member: number) => string;
   readonly status: () => Pick<DriverStatus, 'role' | 'term' | 'commitIndex'>;
   readonly logger: Pick<Logger, 'warn'>;
@@ -67,7 +68,7 @@ export class MemberEventLog {
     this.#maxBytes = options.maxBytes ?? MAX_BYTES;
     this.#recorder = new EventRecorder({ process: name, sink: (event) => this.#unwrittenEvents.push(event) });
     this.#file = new EventFile(file);
-    this.#logLocal(start === 1 ? 'started' : `started again: start ${start} by this log`);
+    this.#logLocal(start === 1 ? 'started' : `restarted: incarnation ${start} in this series of logs`);
   }
 
   /** Wraps the links so that each sent frame is logged. */

@@ -1,13 +1,13 @@
 /**
  * Hides stale state from callers after a restart. A member opens with the state that it has stored, and
- * only a majority knows what else was committed. Until it has applied that, acknowledged keys are missing, and old writes
+ * only a majority knows what else was committed. Until the member catches up, acknowledged keys are missing, and old writes
  * look new.
  *
  *   catching up ──► current: a majority has confirmed a read, and everything before it is applied
  *        │
  *        └────────► alone: no leader is found for longer than an election takes. Stale reads are then served
  *
- * A member that repairs its state starts over.
+ * A member that repairs its state begins catching up again.
  */
 import { performance } from 'node:perf_hooks';
 import { type DriverStatus, mayVote, memberOf, votingSets } from '@polder/core';
@@ -18,7 +18,8 @@ const POLL_MS = 20;
 /** Grace period for connecting to running members. */
 const CONNECT_GRACE_MS = 250;
 /**
- * Startup resolves after this time even if the member is still behind, so that the program can, for example, stop it.
+ * Startup resolves after this time even if the member is still behind, so that the caller regains control and can, for
+ * example, close the member.
  */
 const STARTUP_TIMEOUT_MS = 10_000;
 const NEVER = Number.POSITIVE_INFINITY;
@@ -140,8 +141,8 @@ export class CatchUp {
   }
 
   /**
-   * Resolves when this member has caught up, or when too few peers are up for it to do so (the caller may be about to
-   * start them).
+   * Resolves when this member has caught up, or as soon as catching up is impossible because too few peers are running.
+   * The caller may be about to start those peers.
    */
   async waitAtStartup(timeoutMs?: number): Promise<void> {
     // A single member only replays its own log, which always finishes.

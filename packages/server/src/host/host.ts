@@ -268,7 +268,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
 
   /** Opens a channel on the peer connections for another component. Frames that arrive earlier are dropped. */
   openChannel(channel: number, onFrame: (from: number, directory: number, frame: Uint8Array) => void): Network {
-    assert(channel !== CHANNELS.replica && !this.#channels.has(channel), 'each has a channel of its own');
+    assert(channel !== CHANNELS.replica && !this.#channels.has(channel), 'the channel is already in use');
     this.#channels.set(channel, onFrame);
     return { send: (to, frame) => this.#links.send(to, frame, channel) };
   }

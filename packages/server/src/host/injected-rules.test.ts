@@ -26,7 +26,7 @@ test('a member commits by the rules of the Raft paper, and not by a modified cop
   for (const rules of mayCommit.mock.contexts) expect(rules).toBe(RAFT_RULES);
 });
 
-test.each(['raft', 'paxos', 'pbft'] as const)('a member gives its %s driver no rules', async (consensus) => {
+test.each(['raft', 'paxos', 'pbft'] as const)('a member passes no custom rules to its %s driver', async (consensus) => {
   const newDriver = vi.spyOn(PROTOCOLS[consensus], 'newDriver');
   await using _member = await startMember({ name: 'm1', consensus, network: new LocalNetwork() });
   const optionNames = newDriver.mock.calls.flatMap(([common, replica]) => Object.keys({ ...common, ...replica }));

@@ -25,7 +25,7 @@ function createHost(attemptsNeeded: number): LeadershipHost & { readonly transfe
     begin: (to) => transferTargets.push(to),
     until: async (isOver, { timeoutMs = 0 }) => {
       for (let waitedMs = 0; !isOver(status()); waitedMs += 10) {
-        if (waitedMs >= timeoutMs) throw new Error('too late');
+        if (waitedMs >= timeoutMs) throw new Error('timed out');
         await vi.advanceTimersByTimeAsync(10);
       }
     },
@@ -38,7 +38,7 @@ it('a leadership transfer that Raft abandons is retried until it succeeds or tim
   expect(await transferLeadership(eventualSuccess, 'm2', {})).toMatchObject({ name: 'm2' });
   expect(eventualSuccess.transferTargets).toEqual([2, 2, 2]);
   const neverSucceeds = createHost(Number.POSITIVE_INFINITY);
-  await expect(transferLeadership(neverSucceeds, undefined, { timeoutMs: 1_000 })).rejects.toThrow('too late');
+  await expect(transferLeadership(neverSucceeds, undefined, { timeoutMs: 1_000 })).rejects.toThrow('timed out');
   expect(neverSucceeds.transferTargets.length).toBeGreaterThan(2);
   expect(vi.getTimerCount()).toBe(0);
 });

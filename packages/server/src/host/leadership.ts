@@ -12,10 +12,10 @@ const HAND_OVER_TIMEOUT_MS = 1_000;
 const TRANSFER_TIMEOUT_MS = 5_000;
 const RETRY_MS = 250;
 const FIXED_PRIMARY =
-  'PBFT changes its primary only when that one is too slow, because a single member must not decide it. Stop the primary to replace it.';
+  'PBFT replaces its primary only after a timeout, because no single member may force a view change. Stop the primary to replace it.';
 
 export interface CloseOptions {
-  /** If false, a leader does not transfer leadership first. The other members then react as after a crash. */
+  /** If false, a leader does not transfer leadership first. The other members then react as if it had crashed. */
   readonly handOver?: boolean;
 }
 
@@ -50,7 +50,7 @@ export async function transferLeadership(
   if (targetId === self.id) return self;
   const successor = findSuccessor(host, targetId);
   if (successor === undefined)
-    throw invalidTargetError('NotReachable', `${to ?? 'No other member'} is not reachable from this member`);
+    throw invalidTargetError('NotReachable', `${to ?? 'The rest of the cluster'} is not reachable from this member`);
   const condition = ({ leader }: DriverStatus): boolean => leader !== 0 && leader !== self.id;
   await retryTransfer(host, targetId, () => host.until(condition, { timeoutMs: TRANSFER_TIMEOUT_MS, ...options }));
   return host.leader() ?? host.addressesOf(successor) ?? self;

@@ -16,7 +16,7 @@ function createFaultInjector() {
   return { apply, effects, list: () => faults.list() };
 }
 
-test('delays and drops reach the links that their rules name, and a later rule replaces an earlier one', () => {
+test('delay and drop rules apply to the links they name, and later rules replace earlier ones', () => {
   const { apply, effects, list } = createFaultInjector();
   apply({ peer: '*', direction: 'out', mode: 'delay', delayMs: 20 });
   apply({ peer: 'c', direction: 'both', mode: 'drop', dropRate: 0.5 });
@@ -28,7 +28,7 @@ test('delays and drops reach the links that their rules name, and a later rule r
   expect(list()).toEqual(['b out delay 20 ms', 'c out drop 0.5', 'c in drop 0.5']);
 });
 
-test('a Byzantine fault ends when all links are cleared, and not when one is', () => {
+test('clearing all links ends a Byzantine fault, but clearing a single link does not', () => {
   const { apply, effects, list } = createFaultInjector();
   apply({ peer: '*', direction: 'out', mode: 'lie', lie: 'silent' }, { peer: 'b', direction: 'both', mode: 'clear' });
   expect(list()).toEqual(['all out lies: silent']);

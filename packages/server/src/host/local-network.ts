@@ -100,7 +100,7 @@ export class LocalNetwork {
         if (this.#ports.has(id))
           throw new PolderError(
             'InvalidOptions',
-            `Member ${name} already runs on this network. Close it before you start it again.`,
+            `Member ${name} is already running on this network. Close it before you start it again.`,
           );
         this.#ports.set(id, { introduction, directory, onFrame });
       },

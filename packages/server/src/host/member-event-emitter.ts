@@ -3,14 +3,17 @@ import type { PolderError, Role } from '@polder/core';
 import type { MemberAddresses } from '../base/member-addresses.ts';
 import type { MemberView } from './membership-client.ts';
 
-/** Events of a member. Each carries the current state, so a listener that missed some is up to date after the next. */
+/**
+ * Events of a member. Each event carries the current state, so a listener that has missed events is up to date after
+ * the next one.
+ */
 export interface MemberEventMap {
   /** The leader has changed, or none is known. */
   readonly leader: readonly [{ readonly leader: MemberAddresses | null; readonly term: number }];
   /** This member's role has changed. */
   readonly role: readonly [{ readonly role: Role; readonly term: number }];
   /**
-   * This member has applied entries; one event per batch. `revision` is the store's, or the log index if there is no
+   * Emitted once per batch of applied entries. `revision` is the store's revision, or the log index if there is no
    * store.
    */
   readonly applied: readonly [{ readonly index: number; readonly revision: number }];

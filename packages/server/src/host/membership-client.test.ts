@@ -36,7 +36,7 @@ const createSum = () => {
 };
 
 describe('an embedded member', () => {
-  it('adds a learner, makes it a voter, and replaces it in one step', async () => {
+  it('adds a learner, promotes it, and replaces a member in one step', async () => {
     const network = new LocalNetwork();
     const first = await startTestMember(network, 1, false);
     await first.put('key', 'value');
@@ -79,13 +79,13 @@ describe('an embedded member', () => {
     });
     await first.membership.add({ name: 'm2' });
     await second.get('key');
-    await expect(second.membership.remove('m1'), 'the leader says so').rejects.toMatchObject({
+    await expect(second.membership.remove('m1'), 'rejected by the leader').rejects.toMatchObject({
       ...notApplied,
       code: 'InvalidChange',
     });
   });
 
-  it('adds nobody if the signal is already aborted', async () => {
+  it('does not add the member if the signal is already aborted', async () => {
     const network = new LocalNetwork();
     const first = await startTestMember(network, 1, false);
     await first.put('key', 'value');

@@ -95,7 +95,7 @@ export class MembershipClient {
     const names = this.#host.clusterMembers.members.map((each) => each.name).join(', ');
     const hint =
       names === ''
-        ? 'This member waits to be added, so it knows nobody: ask another one.'
+        ? 'This member waits to be added, so it has no member list yet. Use another member.'
         : `The members are ${names}.`;
     throw new OperationError('MemberNotFound', 'notApplied', `There is no member ${name}. ${hint}`);
   }

@@ -26,7 +26,7 @@ describe('one member with authentication', () => {
 
   beforeAll(async () => {
     const [self] = await loopbackMembers(1);
-    if (self === undefined) throw new Error('one was asked for');
+    if (self === undefined) throw new Error('expected one member');
     member = await startMember({ name: 'm1', members: [self], breakable: true });
     await member.put('secret', 'hidden');
     await member.registers.write('secret', 'hidden');
@@ -60,7 +60,7 @@ describe('one member with authentication', () => {
     await forged.close();
   });
 
-  test('writes no rejected request to the log', async () => {
+  test('does not write rejected requests to the log', async () => {
     const before = member.status().appliedIndex;
     await expect(ann.put('secret')).rejects.toMatchObject(DENIED);
     await expect(anonymous.put('a')).rejects.toMatchObject(USER_EMPTY);
@@ -161,7 +161,7 @@ describe('members of a cluster', () => {
     members = await Promise.all(addresses.map(({ name }) => startMember({ name, members: addresses })));
     clients = await Promise.all(members.map((member) => Client.connect(member)));
     const [first] = clients;
-    if (first === undefined) throw new Error('there are three');
+    if (first === undefined) throw new Error('expected three clients');
     await enableAuth(first);
     for (let round = 0; round < 3; round++) {
       const token = await first.login('ann', 'ann');
@@ -177,7 +177,7 @@ describe('members of a cluster', () => {
     const addresses = await loopbackMembers(3);
     members = await Promise.all(addresses.map(({ name }) => startMember({ name, members: addresses })));
     const [last, ...others] = members;
-    if (last === undefined) throw new Error('there are three');
+    if (last === undefined) throw new Error('expected three members');
     const client = await Client.connect(last);
     clients.push(client);
     await enableAuth(client);

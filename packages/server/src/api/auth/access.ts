@@ -182,8 +182,9 @@ export class Access {
     return guardServices(this.#services.store.for(caller, this.#authorizer), this.#services);
   }
 
+  /** Writes the authentication metrics. */
   write(out: Exposition): void {
-    out.gauge('polder_password_checks_waiting', 'Password checks that wait.', this.#passwords.queue.waiting);
+    out.gauge('polder_password_checks_waiting', 'Number of queued password checks.', this.#passwords.queue.waiting);
   }
 
   /** Sets the callback that gets a log message when the queue of password checks is full. */

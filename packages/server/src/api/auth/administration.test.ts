@@ -41,14 +41,14 @@ test('resetPassword reports a name that the store rejects', async () => {
   await expect(reset('', 'secret')).rejects.toThrow('user name is empty');
 });
 
-test('resetPassword rejects a user without a password, and does not make it root', async () => {
+test('resetPassword rejects a passwordless user and does not grant that user the root role', async () => {
   await client.call('Auth/UserAdd', rpc.AuthUserAddRequest, { name: 'ann', options: { noPassword: true } });
   await expect(reset('ann', 'secret')).rejects.toMatchObject({ code: 'InvalidRequest', outcome: 'notApplied' });
   const user = await client.call('Auth/UserGet', rpc.AuthUserGetRequest, { name: 'ann' });
   expect(rpc.AuthUserGetResponse.decode(user).roles).toEqual([]);
 });
 
-test('a permission for an empty range that is already in the log is applied, and can be revoked', async () => {
+test('an empty-range permission that reaches the log is applied, and can be revoked', async () => {
   const range = { key: utf8('z'), rangeEnd: utf8('a') };
   await client.call('Auth/RoleAdd', rpc.AuthRoleAddRequest, { name: 'reader' });
   const command = { do: 'grantPermission', role: 'reader', permission: { access: 'read', ...range } } as const;

@@ -31,7 +31,7 @@ test('after a restart, the cached users apply until the state has caught up', ()
   new AuthCache(directory).save(auth);
   const next = new AuthCache(directory);
   const cachedUsers = next.newerThan(new KvStateMachine().auth);
-  if (cachedUsers === null || cachedUsers === 'unreadable') throw new Error('there is a note');
+  if (cachedUsers === null || cachedUsers === 'unreadable') throw new Error('expected cached users');
   expect([cachedUsers.auth.enabled, cachedUsers.auth.user('root')?.roles]).toEqual([true, ['root']]);
   expect(next.newerThan(auth)).toBeNull();
 });

@@ -1,6 +1,7 @@
 /**
- * Caches the newest users and roles that a member has seen in a file beside its log. After a restart, an in-memory
- * state is empty, and one on disk may be a second old. This file lets the member authorize clients meanwhile.
+ * Caches the newest users and roles that a member has seen. The cache is a file next to the member's log. After a
+ * restart, an in-memory state machine is empty, and an on-disk one may be a second out of date. The cache lets the
+ * member authorize clients until it has caught up.
  */
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

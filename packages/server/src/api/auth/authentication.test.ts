@@ -38,7 +38,7 @@ describe('a member with users', () => {
     await member.close();
   });
 
-  /** Returns the HTTP status of reading `a` as JSON. */
+  /** Reads the key `a` through the JSON gateway and returns the HTTP status. */
   const read = async (headers: Record<string, string>): Promise<number> =>
     (await anonymous.http('/v3/kv/range', { key: KEY_A }, headers))[0];
 
@@ -56,7 +56,7 @@ describe('a member with users', () => {
     expect(await read({ authorization: basic('ann:Ann') })).toBe(401);
   });
 
-  test('accepts user names with a colon, with a token or a password', async () => {
+  test('accepts a user name that contains a colon, in both token and password authentication', async () => {
     await root.call('Auth/UserAdd', rpc.AuthUserAddRequest, { name: 'ann:ops', password: 'x:y' });
     await root.call('Auth/UserGrantRole', rpc.AuthUserGrantRoleRequest, { user: 'ann:ops', role: 'some' });
     expect(await read({ authorization: basic('ann:ops:x:y') })).toBe(200);
@@ -204,7 +204,7 @@ describe('client certificates', () => {
 
   test('gRPC clients are identified by certificate if client-cert-auth is on', async () => {
     const [member, root, ann, stranger] = await startWithClients(true, ['root', 'ann', 'stranger']);
-    if (root === undefined || ann === undefined || stranger === undefined) throw new Error('there are three');
+    if (root === undefined || ann === undefined || stranger === undefined) throw new Error('expected three clients');
     await member.put('a', 'for ann');
     await member.put('secret', 'hidden');
     await enableAuth(root);
@@ -218,9 +218,9 @@ describe('client certificates', () => {
     await member.close();
   });
 
-  test('HTTP clients are identified by certificate only if they prove that they are no proxy or web page', async () => {
+  test('a certificate identifies an HTTP client only if it proves it is not a proxy or web page', async () => {
     const [member, root] = await startWithClients(true, ['root']);
-    if (root === undefined) throw new Error('there is one');
+    if (root === undefined) throw new Error('expected one client');
     await enableAuth(root);
     const url = member.clientUrl ?? '';
     const { certFile, keyFile } = await authority.issue('root');
@@ -247,7 +247,7 @@ describe('client certificates', () => {
 
   test('clients are not identified by certificate if client-cert-auth is off', async () => {
     const [member, root] = await startWithClients(false, ['root']);
-    if (root === undefined) throw new Error('there is one');
+    if (root === undefined) throw new Error('expected one client');
     await enableAuth(root);
     await expect(root.get('a')).rejects.toMatchObject({ message: 'etcdserver: user name is empty' });
     await root.close();

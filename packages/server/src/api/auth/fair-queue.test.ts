@@ -15,7 +15,7 @@ test('an owner with many jobs delays mainly itself, because owners are served ro
   expect(completedJobs).toEqual(['flood 0', 'flood 1', 'ann', 'bob', 'flood 2', 'flood 3', 'flood 4']);
 });
 
-test('if too many jobs wait, only those of the longest queue are rejected', async () => {
+test('on overflow, only jobs in the longest queue are rejected', async () => {
   const [queue, completedJobs]: [FairQueue, string[]] = [new FairQueue(3), []];
   const messages: string[] = [];
   queue.onFull = (message) => messages.push(message);

@@ -67,7 +67,7 @@ export class FairQueue {
     const [owner, queue] = [...this.#queues].reduce((one, other) => (other[1].length >= one[1].length ? other : one));
     if (!this.#isFull) {
       this.onFull(
-        `${this.#maxWaiting} password checks wait, which is the maximum; some are rejected. Most of them come from ${owner === '' ? 'administrators' : `"${owner}"`}`,
+        `${this.#maxWaiting} password checks are queued, which is the maximum, so some are being rejected. Most of them come from ${owner === '' ? 'administrators' : `"${owner}"`}`,
       );
     }
     this.#isFull = true;

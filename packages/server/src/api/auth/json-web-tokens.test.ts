@@ -37,7 +37,7 @@ const secret = write('secret', 'a secret of thirty-two characters');
 
 function createTokens(setting: string): JsonWebTokens {
   const tokens = readAuthToken(setting);
-  if (tokens === null) throw new Error('the tokens are signed');
+  if (tokens === null) throw new Error('expected a JWT setting');
   return tokens;
 }
 
@@ -133,7 +133,7 @@ test('an invalid setting is rejected, and the error names the reason', () => {
     [`jwt,sign-method=ES256,priv-key=${p256.key},pub-key=${rsa.pub}`, 'this one is rsa'],
     [
       `jwt,sign-method=ES256,priv-key=${p256.key},pub-key=${write('x', 'y')}`,
-      'the file of pub-key has no such key in PEM',
+      'the file given as pub-key contains no suitable PEM key',
     ],
     [
       `${RS256.replace(rsa.pub, writePair('other', generateKeyPairSync('rsa', { modulusLength: 2_048 })).pub)}`,

@@ -42,13 +42,13 @@ export function readAuthToken(setting = 'simple', warn: (message: string) => voi
   for (const pair of pairs) {
     const [name = '', value = '', ...rest] = pair.split('=');
     if (!OPTIONS.includes(name))
-      throw invalidSettingError(`"${name}" is unknown. After "jwt" there can be ${OPTIONS.join(', ')}`);
+      throw invalidSettingError(`"${name}" is unknown. Valid options after "jwt" are ${OPTIONS.join(', ')}`);
     if (value === '' || rest.length > 0 || settings.has(name))
       throw invalidSettingError(`${name} needs one value, as in ${name}=…`);
     settings.set(name, value);
   }
   const method = settings.get('sign-method');
-  if (method === undefined) throw invalidSettingError('sign-method is missing, such as sign-method=RS256');
+  if (method === undefined) throw invalidSettingError('sign-method is missing. Specify one, such as sign-method=RS256');
   const ttlMs = Math.round(parseDuration(settings.get('ttl') ?? TTL)) || 0;
   if (ttlMs < 1_000) throw invalidSettingError('ttl must be a duration of at least 1s, such as 5m');
   const [privateKey, publicKey] = ['priv-key', 'pub-key'].map((name) => readKey(name, settings.get(name)));
@@ -101,7 +101,7 @@ export class JsonWebTokens {
   #verify(token: string): (Claims & ValidityPeriod) | null {
     const [header = '', payload = '', signature = '', ...rest] = token.split('.');
     const fields = decode(header);
-    // Never let the token choose its algorithm. Otherwise anybody could sign one with the public key, or with `none`.
+    // Never let the token choose its algorithm. Otherwise anybody could sign a token with the public key, or with `none`.
     if (rest.length > 0 || fields?.['alg'] !== this.#method) return null;
     // No extension is supported, so a token with a critical one is invalid (RFC 7515 §4.1.11).
     if ('crit' in fields) return null;
@@ -147,8 +147,8 @@ function readKey(name: string, path: string | undefined): Buffer | null {
 
 function formatWeakKeyWarning(method: string, path: string | undefined, weakness: string): string {
   const advice = method.startsWith('HS')
-    ? 'Create another one for all members, such as with "openssl rand -out FILE 64".'
-    : 'Create a larger one for all members.';
+    ? 'Generate a new key for all members, for example with "openssl rand -out FILE 64".'
+    : 'Generate a larger key for all members.';
   return `The key of authToken (--auth-token) in ${path} is weak: ${weakness}. Anyone who obtains it can log in as root. ${advice}`;
 }
 

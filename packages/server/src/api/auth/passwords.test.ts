@@ -4,7 +4,7 @@ import { Passwords } from './passwords.ts';
 const NEVER_ABORTED = new AbortController().signal;
 
 describe('a password', () => {
-  test('matches its hash, which does not contain it and differs each time', async () => {
+  test('matches its hash, which is salted and does not contain the plaintext', async () => {
     const hashes = [
       await new Passwords().hash('secret', NEVER_ABORTED),
       await new Passwords().hash('secret', NEVER_ABORTED),

@@ -1,4 +1,7 @@
-/** Calls every RPC and HTTP route anonymously and without the permission. Each new RPC or route needs an entry here. */
+/**
+ * Calls every RPC and HTTP route both anonymously and as an unauthorized user. Each new RPC or route needs an entry
+ * here.
+ */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
@@ -83,7 +86,7 @@ const DENIED_RPCS: Record<string, Uint8Array> = {
   '/polder.registers.v1.Registers/Range': encode(registers.RangeRequest, { prefix: 's' }),
 };
 
-/** Requests that every user may make, but no anonymous client. */
+/** Requests that any authenticated user may make, but anonymous clients may not. */
 const USER_RPCS: Record<string, Uint8Array> = {
   '/etcdserverpb.Lease/LeaseGrant': encode(rpc.LeaseGrantRequest, { TTL: 600n }),
   '/etcdserverpb.Lease/LeaseTimeToLive': encode(rpc.LeaseTimeToLiveRequest, { ID }),
@@ -178,12 +181,12 @@ describe('gRPC', () => {
     expect(await tryCall(path, request, 'unknown')).toContain('invalid auth token');
   });
 
-  test.each(Object.entries(USER_RPCS))('%s serves a user, but no anonymous client', async (path, request) => {
+  test.each(Object.entries(USER_RPCS))('%s serves authenticated users, but not anonymous clients', async (path, request) => {
     expect(await tryCall(path, request, annToken)).toBe('allowed');
     expect(await tryCall(path, request)).toContain('user name is empty');
   });
 
-  test('a watch is cancelled at its creation without the permission', async () => {
+  test('a watch is cancelled on creation if the caller lacks permission', async () => {
     for (const client of [anonymous, ann]) {
       const watch = client.watch('secret', { startRevision: 1n });
       expect((await watch.next()).value).toMatchObject({ created: true, canceled: true, events: [] });

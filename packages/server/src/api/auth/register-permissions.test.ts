@@ -1,4 +1,4 @@
-/** Reading a register needs the read permission, and every kind of write the write permission. */
+/** Reading a register requires read permission, and every kind of write requires write permission. */
 import { Permission_Type as Type } from '@polder/client/generated/authpb/auth';
 import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
 import { utf8 } from '@polder/core';
@@ -46,7 +46,7 @@ test.each([
   { operation: 'a deletion', needs: 'write', route: 'delete', key: 'key' },
   { operation: 'a write of a sibling', needs: 'write', route: 'write', key: 'cart', value: 'x', context: '' },
   { operation: 'a deletion of siblings', needs: 'write', route: 'delete', key: 'cart', context: '' },
-])('$operation needs the permission to $needs', async ({ needs, route, key, value, context }) => {
+])('$operation requires $needs permission', async ({ needs, route, key, value, context }) => {
   const other = needs === 'read' ? 'write' : 'read';
   expect(await fetchStatus(route, { key: `${needs}/${key}`, value, context })).toBe(200);
   expect(await fetchStatus(route, { key: `${other}/${key}`, value, context })).toBe(403);

@@ -27,8 +27,8 @@ export function guardServices(
   store: Store,
   { membership, leases, registers, faults }: Omit<Services, 'store'>,
 ): Services {
-  // Checks the permission after a quorum read, because it may have changed since this member last heard from the
-  // others.
+  // Checks the permission after a quorum read, because permissions may have changed since this member last heard from
+  // its peers.
   const confirmPermission = async (request: OwnRequest, signal: AbortSignal): Promise<void> => {
     await store.confirm({ signal });
     checkPermission(store, request);

@@ -31,11 +31,11 @@ async function connect(member: Member, token?: string): Promise<Client> {
   return client;
 }
 
-test('all members accept a token until users or roles change, without an entry in the log', async () => {
+test('a login writes no log entry, and all members accept its token until users or roles change', async () => {
   const addresses = await loopbackMembers(3);
   members = await Promise.all(addresses.map(({ name }) => startMember({ name, members: addresses, authToken })));
   const [first] = members;
-  if (first === undefined) throw new Error('there are three');
+  if (first === undefined) throw new Error('expected three members');
   const anonymous = await connect(first);
   await enableAuth(anonymous);
   const before = first.status().appliedIndex;

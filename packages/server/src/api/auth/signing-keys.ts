@@ -14,7 +14,10 @@ export interface SigningKeys {
   /** Signs data. It is null if there is only a public key. */
   readonly sign: ((data: Buffer) => Buffer) | null;
   readonly verify: (data: Buffer, signature: Buffer) => boolean;
-  /** Why others might know or guess the key, and so forge tokens for root. It is null if no weakness was found. */
+  /**
+   * Why the key may be known or guessable, which would let an attacker forge root tokens. Null if no weakness was
+   * found.
+   */
   readonly weakness: string | null;
 }
 
@@ -68,7 +71,7 @@ function parseKey(option: string, parse: () => KeyObject): KeyObject {
   try {
     return parse();
   } catch (cause) {
-    throw new Error(`the file of ${option} has no such key in PEM, or it needs a passphrase`, { cause });
+    throw new Error(`the file given as ${option} contains no suitable PEM key, or the key needs a passphrase`, { cause });
   }
 }
 

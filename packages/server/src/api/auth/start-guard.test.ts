@@ -151,7 +151,7 @@ test('link faults can be removed on a member that receives from its leader but c
   await expect(afterTimeLimits(startGuard.wait('/etcdserverpb.KV/Range'))).rejects.toThrow('no leader');
 });
 
-describe.each(['lmdb', 'memory'] as const)('a member with its storage in %s that starts alone', (storage) => {
+describe.each(['lmdb', 'memory'] as const)('a member with %s storage that restarts alone', (storage) => {
   test('reveals nothing that was protected before', async () => {
     const [first, , third] = await startAll(storage);
     await running.get('m1')?.put('secret', 'hidden');

@@ -1,7 +1,8 @@
 /**
- * Holds client requests while a restarted member is catching up (host/catch-up.ts). Until then it may not know the
- * cluster's users: its state may predate the enabling of authentication. Registers are not part of that state, so their
- * requests wait only for the users, or until the leader says that authentication is off.
+ * Holds client requests until a restarted member has caught up (host/catch-up.ts). Before that, the member may not know
+ * the cluster's users, because its state may predate the enabling of authentication. Registers are not part of that
+ * state, so register requests wait only until the users are known, or until the leader reports that authentication is
+ * off.
  */
 import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -28,7 +29,10 @@ const STARTUP_WAIT_MS = 6_000;
 /** Maximum wait of status requests. It is short because operators need them most when the member is stuck. */
 const STATUS_WAIT_MS = 500;
 const POLL_INTERVAL_MS = 100;
-/** How long the leader's response "authentication is off" is trusted, because it may be enabled later. */
+/**
+ * How long to trust the leader's "authentication is off" response. It expires because authentication may be enabled
+ * later.
+ */
 const AUTH_OFF_TTL_MS = 500;
 const [QUERY, AUTH_OFF_REPLY] = [utf8('?'), utf8('off')];
 
@@ -101,7 +105,7 @@ export class StartGuard {
     } catch (error) {
       options.logger.warn(
         { err: error },
-        'cannot store the users; after a restart this member may serve nobody until it reaches the others',
+        'cannot store the users; after a restart this member may reject all clients until it reaches its peers',
       );
     }
   }
@@ -142,8 +146,8 @@ export class StartGuard {
   }
 
   /**
-   * Returns whether an isolated member may serve `path`. It uses the latest users it knows, as it would without a
-   * restart.
+   * Returns whether an isolated member may serve `path`. The member relies on the latest users it knows of, just as it
+   * would if it had not restarted.
    */
   #canServeAlone(path: string): boolean {
     const { machine, options } = this.#host;
@@ -158,7 +162,8 @@ export class StartGuard {
   }
 
   /**
-   * Polls the leader for whether authentication is off. If it is, register requests need not wait for the log replay.
+   * Repeatedly asks the leader whether authentication is off. If so, register requests need not wait for the log
+   * replay.
    */
   async #pollLeader(): Promise<void> {
     const { self } = this.#host.options;

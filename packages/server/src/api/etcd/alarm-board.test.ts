@@ -93,7 +93,7 @@ test('a client’s alarm takes effect even if its member has missed earlier alar
   await expect.poll(putErrorCodes).toEqual(['NoSpace', 'NoSpace', 'NoSpace']);
 });
 
-test('every member lists the NOSPACE alarms of all full members, which cannot be disarmed', async () => {
+test('members that are out of space have NOSPACE alarms that peers list but cannot disarm', async () => {
   await members[0]?.put('large', 'x'.repeat(60_000));
   await expect.poll(async () => (await requestAlarm(members[1], 'GET')).alarms?.length).toBe(3);
   const [first] = (await requestAlarm(members[1], 'GET')).alarms ?? [];

@@ -2,7 +2,7 @@
  * Tracks the etcd alarms of all members. Members exchange alarms directly, not through the log, so even a minority
  * partition shows its alarms, and older releases are not affected.
  *
- * A member has NOSPACE while it lacks disk space, and CORRUPT while its own store is damaged. Neither blocks other
+ * A member reports NOSPACE while it lacks disk space, and CORRUPT while its own store is damaged. Neither blocks other
  * members. An alarm raised by a client or by a hash mismatch blocks all writes in the cluster until it is disarmed.
  */
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
@@ -27,6 +27,7 @@ interface AlarmReport {
   readonly noSpace: AlarmSet;
   /** The CORRUPT alarms, or null if the sender runs an older release. */
   readonly corrupt: AlarmSet | null;
+  /** Whether the sender is out of disk space. */
   readonly lacksRoom: boolean;
   readonly isDamaged: boolean;
   /** Whether the sender still lists the receiver as damaged. */

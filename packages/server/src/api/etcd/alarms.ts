@@ -1,4 +1,4 @@
-/** Serves etcd's method Alarm. `AlarmBoard` decides which alarms there are. */
+/** Serves etcd's Maintenance.Alarm RPC. `AlarmBoard` tracks which alarms are active. */
 
 import {
   AlarmRequest_AlarmAction as AlarmAction,
@@ -58,7 +58,7 @@ function listAlarms(store: Store): Alarm[] {
 export function listStatusErrors(store: Store): string[] {
   const { leader, catchUp } = store.status();
   const errors = leader === 0 ? ['etcdserver: no leader'] : [];
-  if (catchUp !== 'done') errors.push('this member has just started, and its data may be as old as its last stop');
+  if (catchUp !== 'done') errors.push('this member has just started, and may be missing writes made since it last stopped');
   // etcd omits an id that is 0.
   const describe = ({ memberID, alarm }: Alarm): string =>
     `${memberID === 0n ? '' : `memberID:${memberID} `}alarm:${alarm === AlarmType.NOSPACE ? 'NOSPACE' : 'CORRUPT'} `;

@@ -105,7 +105,10 @@ const LEASES: LeaseOperations = {
 // ── generators for any request that can be encoded ────────────────────────────────────────────────────────────
 
 const bytes = (...args: number[]): Uint8Array => Uint8Array.from(args);
-/** Picks from `usual` most of the time. Invalid values must be rare, because one fails a whole transaction. */
+/**
+ * Picks from `usual` most of the time. Invalid values must be rare, because a single invalid value fails a whole
+ * transaction.
+ */
 const mostly = <T>(usual: fc.Arbitrary<T>, odd: fc.Arbitrary<T>, weight = 30): fc.Arbitrary<T> =>
   fc.oneof({ weight, arbitrary: usual }, { weight: 1, arbitrary: odd });
 const oddKey = fc.constantFrom(
@@ -218,13 +221,13 @@ async function tryCall(methods: ReadonlyMap<string, GrpcMethod>, { path, message
     await method.handle(message, NEVER_ABORTED, null);
     return true;
   } catch (error) {
-    // Rejections are expected. Any other error is a bug, which could stop a member.
+    // Rejections are expected. Any other error is a bug, which could crash a member.
     if (error instanceof GrpcError) return false;
     throw error;
   }
 }
 
-it('no client request stops a member, and all members reach the same state (K17)', async () => {
+it('no client request crashes a member, and all members reach the same state (K17)', async () => {
   const members = new TwoMembers();
   await members.open();
   const methods = new Map(etcdMethods(members, null, LEASES));

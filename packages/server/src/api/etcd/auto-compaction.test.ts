@@ -34,7 +34,7 @@ describe('automatic compaction', () => {
     for (const [minute, revision] of long) expect(minute - revision).toBeGreaterThanOrEqual(179);
   });
 
-  it('in revision mode, retains that many revisions and checks every five minutes', () => {
+  it('in revision mode, retains the configured number of revisions and checks every five minutes', () => {
     const options = { autoCompactionMode: 'revision', autoCompactionRetention: '12' } as const;
     expect(run(create(options), 22)).toEqual([
       [15, 4],

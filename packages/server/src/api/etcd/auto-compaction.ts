@@ -27,7 +27,7 @@ const COMPACT_TIMEOUT_MS = 60_000;
  */
 export interface Schedule {
   readonly everyMs: number;
-  /** Returns the revision to compact, or null. It must be called every `everyMs`. */
+  /** Returns the revision to compact, or null. Must be called once per `checkIntervalMs`. */
   next(nowMs: number, revision: number): number | null;
   onCompacted(nowMs: number, revision: number): void;
 }
@@ -165,7 +165,7 @@ async function compact(
     schedule.onCompacted(performance.now(), revision);
     logger.info({ revision }, 'compacted the history automatically');
   } catch (error) {
-    if (!closed.aborted) logger.warn({ err: error, revision }, 'cannot compact the history; will try again');
+    if (!closed.aborted) logger.warn({ err: error, revision }, 'cannot compact the history; will retry');
   }
 }
 

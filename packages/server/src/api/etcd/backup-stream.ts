@@ -80,5 +80,5 @@ export class BackupStream implements DuplexHandler {
 }
 
 function stallError(): GrpcError {
-  return new GrpcError(GrpcCode.deadlineExceeded, `the client read nothing of the backup for ${STALL_MS / 1_000} s`);
+  return new GrpcError(GrpcCode.deadlineExceeded, `the client has not read any backup data for ${STALL_MS / 1_000} s`);
 }

@@ -95,6 +95,7 @@ async function memberAdd(
   signal: AbortSignal,
 ): Promise<StoreMember | undefined> {
   checkPeerUrlsFree(store, peerURLs, 0);
+  // The role to reserve for the new member if its process has not started yet.
   const keepsPlaceFor = isLearner ? 'learner' : 'voter';
   const number = await perform({ type: 'add', ...parsePeerUrl(store, peerURLs), keepsPlaceFor }, signal);
   const findAdded = (): StoreMember | undefined => store.members().find((member) => member.number === number);

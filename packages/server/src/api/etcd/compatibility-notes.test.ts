@@ -26,7 +26,7 @@ const listedFields = [
 test.each([
   ['RPC', served, namesIn(RPCS)],
   ['field', fields, listedFields],
-])('every %s of Polder has one line in test/etcd/notes.ts', (_, declared, listed) => {
+])('every %s that Polder declares is listed exactly once in test/etcd/notes.ts', (_, declared, listed) => {
   expect(declared.length).toBeGreaterThan(20);
   expect(declared.filter((name) => !listed.includes(name))).toEqual([]);
   expect(listed.filter((name, index) => listed.indexOf(name) !== index)).toEqual([]);

@@ -1,4 +1,6 @@
-/** Raises CORRUPT for a member that finds damage before its `AlarmBoard` exists, and therefore does not start. */
+/**
+ * Raises the CORRUPT alarm for a member that fails to start because it finds corruption before its `AlarmBoard` exists.
+ */
 import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { LOG_DAMAGE, PolderError, protocolOf, STATE_DAMAGE, utf8 } from '@polder/core';
@@ -23,7 +25,8 @@ export async function raiseFailedStartAlarm(host: AlarmHost, error: Error): Prom
   if (!(error instanceof PolderError) || !DAMAGE_CODES.includes(error.code) || optionsToRejoin(options, error) !== null)
     return;
   const peers = options.members.filter(({ id }) => id !== options.self.id);
-  // Under PBFT, the handshake of a member without a log would let a new member bootstrap a second cluster.
+  // Skip this under PBFT, where a handshake from a member that has no log would let a new member bootstrap a second
+  // cluster.
   if (peers.length === 0 || protocolOf(options.consensus).signs) return;
   const confirmed = new Set<number>();
   const network = host.openChannel(CHANNELS.alarms, (from, _, frame) => {

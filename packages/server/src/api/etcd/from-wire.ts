@@ -26,7 +26,8 @@ import {
 const MAX_SAFE = BigInt(Number.MAX_SAFE_INTEGER);
 
 /**
- * Converts a 64-bit integer to a number. Revisions and versions never reach the limit, so clamping changes no result.
+ * Converts a 64-bit integer to a number, clamped to the safe integer range. Revisions and versions never get that
+ * large, so clamping does not affect results.
  */
 export function clamp(value: bigint): number {
   if (value > MAX_SAFE) return Number.MAX_SAFE_INTEGER;

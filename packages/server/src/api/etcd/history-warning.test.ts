@@ -42,7 +42,7 @@ test('stays silent if current keys fill the quota, however many small versions t
   expect(warnings).toEqual([]);
 });
 
-test('warns again after a compaction, and suggests a shorter retention if there is one', async () => {
+test('warns again after a compaction, and suggests shortening the retention if it is configured', async () => {
   const { store, warnings, put } = setUp(true);
   await put(5_000, () => 0);
   await store.propose({ type: 'compact', revision: store.machine.revision() });

@@ -2,7 +2,7 @@
 import { runInSteps } from '../../store/long-reads.ts';
 import type { Store } from '../../store/store.ts';
 
-/** Fractions of the quota at which the member measures its history, once each. */
+/** Quota usage thresholds, as fractions. The member measures its history once each time usage crosses a threshold. */
 const THRESHOLDS = [0.5, 0.7, 0.9];
 /** A threshold is re-armed once usage is this far below it, so that regular compactions cause no repeated scans. */
 const HYSTERESIS = 0.1;

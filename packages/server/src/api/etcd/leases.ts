@@ -20,8 +20,8 @@ import { clamp } from './from-wire.ts';
 import { decode, responseHeader, unary } from './method.ts';
 
 /**
- * Maximum keep-alive requests in flight per stream. Beyond it, the stream applies backpressure. Rejecting a request
- * instead would end the stream, and all leases renewed on it would expire.
+ * Maximum keep-alive requests in flight per stream. Above this limit, the stream applies backpressure. Rejecting a
+ * request instead would end the stream, and all leases renewed through that stream would expire.
  */
 const MAX_KEEP_ALIVES = 10_000;
 
@@ -91,7 +91,7 @@ async function timeToLive(
   }
 }
 
-/** Renews leases and responds in any order. One quorum round trip serves all requests that wait for it. */
+/** Renews leases, possibly responding out of order. All pending requests share one quorum round trip. */
 class KeepAliveStream implements DuplexHandler {
   readonly #store: Store;
   readonly #leases: LeaseOperations;

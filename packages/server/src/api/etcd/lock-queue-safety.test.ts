@@ -31,7 +31,7 @@ async function settle(): Promise<void> {
   for (let tick = 0; tick < 20; tick++) await nextTick();
 }
 
-it('a waiter whose lease has ended does not acquire the lock', async () => {
+it('a waiter whose lease was revoked does not acquire the lock', async () => {
   await acquire(A);
   const waiter = acquire(B);
   await settle();

@@ -24,7 +24,7 @@ class CancellingStore extends MemoryStore {
   }
 }
 
-it('a client that cancels while it joins the queue does not stay in it', async () => {
+it('a client that cancels while joining the queue leaves no key behind', async () => {
   const store = new CancellingStore();
   await store.propose({ type: 'leaseGrant', id: LEASE, ttlSeconds: 60 });
   const acquisition = new LockQueue(store, leases).acquire(utf8('door'), LEASE, utf8(''), cancellation.signal);

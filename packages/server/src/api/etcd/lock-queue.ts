@@ -33,7 +33,7 @@ interface QueuedWaiter extends Waiter {
   readonly requestRevision: number;
 }
 
-/** TTL of the lease that is granted to a client that supplies no lease. */
+/** TTL of the lease that is granted automatically when the client does not supply one. */
 const TTL_SECONDS = 60;
 const LEAVE_TIMEOUT_MS = 5_000;
 /** A signal for steps that must not be cancelled. */

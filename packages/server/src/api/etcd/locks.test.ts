@@ -106,7 +106,7 @@ describe('etcd’s Lock service', () => {
     await unlock(await retry);
   });
 
-  it('creates a lease for clients without one, and rejects unknown leases', async () => {
+  it('grants a lease if the client supplies none, and rejects unknown leases', async () => {
     const key = await lock('window', 0n);
     expect((await member.get(key))?.lease).not.toBe(0n);
     await unlock(key);
@@ -122,7 +122,7 @@ async function campaign(lease: bigint, value: string): Promise<LeaderKey> {
   const response = CampaignResponse.decode(
     await client.call('/v3electionpb.Election/Campaign', request, { timeoutMs }),
   );
-  if (response.leader === undefined) throw new Error('who has won gets a key');
+  if (response.leader === undefined) throw new Error('expected a leader key for the winner');
   return response.leader;
 }
 

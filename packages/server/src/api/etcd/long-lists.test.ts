@@ -48,7 +48,7 @@ test('a lease lists all of its keys after its other fields', async () => {
   expect([ID, grantedTTL, keys.map((key) => text(key))]).toEqual([LEASE, 3_600n, KEYS]);
 });
 
-test('a transaction returns both a put’s previous value and a long range, also as JSON', async () => {
+test('a JSON transaction returns both a put’s previous value and a long range', async () => {
   const [key, value, from, to] = ['k0000', 'new', 'k', 'l'].map((each) => btoa(each));
   const success = [{ request_put: { key, value, prev_kv: true } }, { request_range: { key: from, range_end: to } }];
   const response = await fetch(`${member.clientUrl}/v3/kv/txn`, { method: 'POST', body: JSON.stringify({ success }) });

@@ -79,17 +79,17 @@ async function readAll(response: LongResponse): Promise<Uint8Array> {
 
 function openLongRange(request: RangeRequest) {
   const range = store.machine.read(request);
-  if (range.type !== 'long') throw new Error('the range is long');
+  if (range.type !== 'long') throw new Error('expected a long range');
   return range;
 }
 
 describe('a long range', () => {
   test.each([
-    ['all of it is kept', Number.POSITIVE_INFINITY, {}],
-    ['nothing is kept, so it is read again', 0, {}],
-    ['a part of it is kept', 40_000, { keysOnly: true }],
+    ['it is fully buffered', Number.POSITIVE_INFINITY, {}],
+    ['it is unbuffered and read twice', 0, {}],
+    ['it is partly buffered', 40_000, { keysOnly: true }],
     ['it is sorted', 0, { sortTarget: 'value', sortOrder: 'descend' }],
-  ] as const)('has the same bytes as a short one would, if %s', async (_, maxBufferedBytes, overrides) => {
+  ] as const)('encodes to the same bytes as with the single-step encoder if %s', async (_, maxBufferedBytes, overrides) => {
     const request = { ...READ, ...overrides };
     const response = await LongRangeResponse.create(openLongRange(request), HEADER, NEVER_ABORTED, maxBufferedBytes);
     await store.propose({ type: 'deleteRange', ...ALL });
@@ -97,7 +97,7 @@ describe('a long range', () => {
     expect(bytes).toHaveLength(response.length);
     expect(openViews).toBe(0);
     const expected = store.machine.query({ ...request, revision: HEADER.revision });
-    if (expected.type !== 'ok' || expected.response.type !== 'range') throw new Error('a range is answered');
+    if (expected.type !== 'ok' || expected.response.type !== 'range') throw new Error('expected a range response');
     expect(Buffer.compare(bytes, rangeResponseBytes(expected.response, HEADER))).toBe(0);
   });
 
@@ -167,7 +167,7 @@ test('a large response to a transaction or a deletion is complete', async () => 
   ];
   const { responses } = rpc.TxnResponse.decode(await call('Txn', rpc.TxnRequest, { success }));
   const [range, nested, deleted] = responses.map(({ response }) => response);
-  if (range?.$case !== 'responseRange' || deleted?.$case !== 'responseDeleteRange') throw new Error('another order');
+  if (range?.$case !== 'responseRange' || deleted?.$case !== 'responseDeleteRange') throw new Error('unexpected response order');
   expect(range.value.kvs).toHaveLength(KEYS);
   expect(range.value.count).toBe(BigInt(KEYS));
   expect(deleted.value.prevKvs).toEqual(range.value.kvs);

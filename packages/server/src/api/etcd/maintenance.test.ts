@@ -24,9 +24,9 @@ async function storeAfter(...requests: readonly KvRequest[]): Promise<MemoryStor
 
 async function call(store: MemoryStore, name: string, message = new Uint8Array(0)): Promise<Uint8Array> {
   const method = new Map(maintenanceMethods(store)).get(`/etcdserverpb.Maintenance/${name}`);
-  if (method?.type !== 'unary') throw new Error(`${name} is no unary method`);
+  if (method?.type !== 'unary') throw new Error(`${name} is not a unary method`);
   const response = await method.handle(message, new AbortController().signal, null);
-  if (!(response instanceof Uint8Array)) throw new Error(`${name} is answered in one piece`);
+  if (!(response instanceof Uint8Array)) throw new Error(`${name} should return a single buffer`);
   return response;
 }
 
@@ -69,7 +69,7 @@ describe('hashes', () => {
     const store = await storeAfter(...Array.from({ length: 4 }, (_, i) => put(`${i}`, LARGE)));
     const methods = new Map(maintenanceMethods(store));
     const method = methods.get('/etcdserverpb.Maintenance/Hash');
-    if (method?.type !== 'unary') throw new Error('it is unary');
+    if (method?.type !== 'unary') throw new Error('expected a unary method');
     const controller = new AbortController();
     const [first, second] = [controller.signal, new AbortController().signal].map((signal) =>
       Promise.resolve(method.handle(new Uint8Array(0), signal, null)),
@@ -106,7 +106,7 @@ describe('a backup over gRPC', () => {
     store = await storeAfter(put('a', LARGE));
     [received, endReasons, isSlow] = [[], [], false];
     const method = new Map(maintenanceMethods(store)).get('/etcdserverpb.Maintenance/Snapshot');
-    if (method?.type !== 'duplex') throw new Error('a backup is a stream');
+    if (method?.type !== 'duplex') throw new Error('expected a streaming method');
     const finish = (reason: unknown): void => {
       endReasons.push(reason);
       stream.onClose?.();
@@ -115,7 +115,7 @@ describe('a backup over gRPC', () => {
       metadata: {},
       send: (...parts) => received.push(SnapshotResponse.decode(Buffer.concat(parts as Uint8Array[]))) > 0 && !isSlow,
       fail: finish,
-      end: () => finish('well'),
+      end: () => finish('ok'),
     };
     stream = method.open(client);
   });
@@ -126,7 +126,7 @@ describe('a backup over gRPC', () => {
 
   it('reports zero remaining bytes only in its last chunk', async () => {
     stream.onMessage(new Uint8Array(0));
-    await expect.poll(() => endReasons).toEqual(['well']);
+    await expect.poll(() => endReasons).toEqual(['ok']);
     const remaining = received.map(({ remainingBytes }) => remainingBytes > 0n);
     expect(remaining).toEqual([...remaining.slice(1).map(() => true), false]);
     expect(received.length).toBeGreaterThan(4);

@@ -22,7 +22,10 @@ export function withoutAlarm(alarms: AlarmSet, id: bigint): AlarmSet {
   return ids.length === alarms.ids.length ? alarms : nextVersion(alarms, ids);
 }
 
-/** Versions are based on the wall clock, so that a change wins even if its member has missed earlier changes. */
+/**
+ * Versions are based on the wall clock, so that a change wins even if the member that makes it has missed earlier
+ * changes.
+ */
 function nextVersion({ version }: AlarmSet, ids: readonly string[]): AlarmSet {
   return { version: Math.max(version + 1, Date.now()), ids };
 }

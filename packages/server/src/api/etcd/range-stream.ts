@@ -17,7 +17,9 @@ import { checkSendingTime } from './long-range.ts';
 import { decode, headerFields } from './method.ts';
 import { pairsBytes, prefixBytes, rangeResponseBytes } from './response-bytes.ts';
 
-/** Maximum bytes of keys and values in a chunk, unless it has a single key. Clients accept 4 MiB by default. */
+/**
+ * Maximum bytes of keys and values per chunk. A chunk with a single key may be larger. Clients accept 4 MiB by default.
+ */
 const CHUNK_BYTES = 1024 * 1024;
 /** Field numbers of `RangeStreamResponse.range_response` and `RangeResponse.kvs`. */
 const [RANGE_RESPONSE_FIELD, KVS_FIELD] = [1, 2];

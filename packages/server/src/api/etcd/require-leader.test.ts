@@ -35,7 +35,7 @@ beforeEach(() => {
 test('a hasleader call is served during an election, but not when cut off or before the first leader', () => {
   const served = Uint8Array.of(1);
   const [, method] = leaderGuard.guard(['/a', { type: 'unary', handle: () => served }]);
-  if (method.type !== 'unary') throw new Error('it was unary');
+  if (method.type !== 'unary') throw new Error('expected a unary method');
   const { signal } = new AbortController();
   expect(method.handle(served, signal, null, REQUIRE_LEADER)).toBe(served);
   status.isCutOff = true;
@@ -57,27 +57,27 @@ test.each(['isCutOff', 'isDiskStalled'] as const)(
         string,
         GrpcMethod,
       ]);
-      if (method.type !== 'duplex') throw new Error('it was duplex');
+      if (method.type !== 'duplex') throw new Error('expected a duplex method');
       return method.open({ metadata, send: () => true, fail: (error) => failures.push(error), end: () => {} });
     };
-    const stream = open('needs one', REQUIRE_LEADER);
-    open('waits', {});
+    const stream = open('requires a leader', REQUIRE_LEADER);
+    open('tolerates having no leader', {});
     vi.advanceTimersByTime(POLL_INTERVAL_MS);
     expect(failures).toEqual([]);
     status[fault] = true;
     vi.advanceTimersByTime(POLL_INTERVAL_MS);
     expect(failures).toMatchObject([NO_LEADER]);
-    expect(() => open('comes later', REQUIRE_LEADER)).toThrow(expect.objectContaining(NO_LEADER));
+    expect(() => open('opened after the fault', REQUIRE_LEADER)).toThrow(expect.objectContaining(NO_LEADER));
     stream.onClose?.();
-    expect(closed).toEqual(['needs one']);
+    expect(closed).toEqual(['requires a leader']);
     expect(vi.getTimerCount()).toBe(0);
   },
 );
 
-test('a watch that requires no leader ends only when the disk stalls and a peer is reachable', () => {
+test('a watch without hasleader ends only when the disk stalls and a peer is reachable', () => {
   const failures: unknown[] = [];
   const [, method] = leaderGuard.guard([WATCH_PATH, { type: 'duplex', open: () => ({ onMessage: () => {} }) }]);
-  if (method.type !== 'duplex') throw new Error('it was duplex');
+  if (method.type !== 'duplex') throw new Error('expected a duplex method');
   method.open({ metadata: {}, send: () => true, fail: (error) => failures.push(error), end: () => {} });
   const observe = (change: Partial<typeof status>): unknown[] => {
     status = { ...status, ...change };

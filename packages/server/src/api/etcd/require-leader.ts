@@ -47,8 +47,8 @@ export class RequireLeaderGuard {
     const open: typeof method.open = (client) => {
       const requiresLeader = this.#check(client.metadata);
       if (!requiresLeader && path !== WATCH_PATH) return method.open(client);
-      // Watches that require no leader are ended by the next poll instead, which slows clients that reconnect without
-      // backoff.
+      // Watches that do not require a leader are not rejected here. The next poll ends them, and that delay throttles
+      // clients that reconnect without backoff.
       if (requiresLeader && this.#isStalled) throw noLeaderError();
       const handler = method.open(client);
       this.#add(client, requiresLeader);
@@ -69,18 +69,15 @@ export class RequireLeaderGuard {
     return true;
   }
 
-  /**
-   * Whether the member has a leader or is electing one. It is false if the member is cut off, or has seen no leader
-   * since it started.
-   */
+  /** False if the member is partitioned, or has not seen a leader since it started. */
   get #isInCluster(): boolean {
     const { isCutOff, leaderChanges } = this.#status();
     return !isCutOff && leaderChanges > 0;
   }
 
   /**
-   * A member whose disk hangs applies nothing, so its watches would stay silent. A member with a full disk still serves
-   * its current state.
+   * Whether the disk hangs. Such a member applies no entries, so its watches would stay silent. A full disk does not
+   * count, because the member still serves its current state.
    */
   get #isStalled(): boolean {
     const { isDiskStalled, isDiskFull } = this.#status();

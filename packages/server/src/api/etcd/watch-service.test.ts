@@ -20,7 +20,7 @@ beforeEach(() => {
 
 function open(progressMs?: number): DuplexHandler {
   const [[, method] = []] = new WatchService(progressMs).methods(store);
-  if (method?.type !== 'duplex') throw new Error('a watch goes both ways');
+  if (method?.type !== 'duplex') throw new Error('expected a duplex method');
   const send = (message: Uint8Array): boolean => received.push(WatchResponse.decode(message)) > 0 && !isSlow;
   return method.open({ metadata: {}, send, fail: () => {}, end: () => {} });
 }

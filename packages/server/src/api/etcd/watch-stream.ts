@@ -28,7 +28,8 @@ import { decode, headerFields, responseHeader } from './method.ts';
 import { eventsBytes, watchStartBytes } from './response-bytes.ts';
 
 /**
- * Responses above this size are fragmented if the client opts in. It equals etcd's `--max-request-bytes` plus 512 KiB.
+ * Responses above this size are fragmented if the client opts in. The limit equals etcd's `--max-request-bytes` plus
+ * 512 KiB.
  */
 const FRAGMENT_BYTES = 2 * 1024 * 1024;
 /** Maximum size of an event without its keys and values. */
@@ -83,7 +84,8 @@ export class WatchStream {
 
   onMessage(message: Uint8Array): void {
     const { requestUnion: request } = decode(WatchRequest, message);
-    // While a damaged store is being repaired, it is empty. A client that saw its revision would resume from there.
+    // Reject requests while a damaged store is being repaired. The store is empty then, and a client that saw its
+    // revision would later resume from that revision.
     if (this.#store.status().isRepairing)
       return this.#client.fail(new GrpcError(GrpcCode.unavailable, 'etcdserver: no leader'));
     switch (request?.$case) {

@@ -20,18 +20,18 @@ function enter(name: string, path = RANGE): BacklogEntry {
   return entry;
 }
 
-test('reads start while there is capacity for responses of the recent size', () => {
+test('reads start only while there is capacity for their estimated response size', () => {
   const [a, b] = [enter('a'), enter('b')];
   for (const name of ['c', 'd', 'e', 'f']) enter(name);
   expect(started).toEqual(['a', 'b']);
   backlog.onResponse(a, MAX_BYTES);
   backlog.leave(b);
-  expect(started, 'the answer is not read yet').toEqual(['a', 'b']);
+  expect(started, 'the response is still unread').toEqual(['a', 'b']);
   backlog.leave(a);
-  expect(started, 'the next may be as large').toEqual(['a', 'b', 'c']);
+  expect(started, 'the next response may be just as large').toEqual(['a', 'b', 'c']);
 });
 
-test('small responses delay no other call', () => {
+test('small responses do not delay other calls', () => {
   const first = enter('a');
   enter('b');
   enter('c');
@@ -40,7 +40,7 @@ test('small responses delay no other call', () => {
   expect(started).toHaveLength(1_003);
 });
 
-test('blocking calls, such as lock requests, delay no other call', () => {
+test('blocking calls, such as lock requests, do not delay other calls', () => {
   for (let i = 0; i < 10_000; i++) enter('lock', LOCK);
   enter('read');
   expect(started).toHaveLength(10_001);

@@ -30,7 +30,9 @@ const WRITE_GRACE_MS = 100;
  */
 export const DEADLINE_EXCEEDED = new GrpcError(GrpcCode.deadlineExceeded, 'context deadline exceeded');
 export const TIMED_OUT = new GrpcError(GrpcCode.unavailable, 'etcdserver: request timed out');
-/** This differs from etcd's "corrupt cluster" error, after which clients would not retry a read at a healthy member. */
+/**
+ * Deliberately not etcd's "corrupt cluster" error, which would stop clients from retrying the read on a healthy member.
+ */
 export const STORE_DAMAGED = new GrpcError(
   GrpcCode.unavailable,
   "etcdserver: this member's store is damaged; use another member",

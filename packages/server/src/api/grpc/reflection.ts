@@ -51,7 +51,7 @@ function buildResponse(request: ServerReflectionRequest): ServerReflectionRespon
       return { $case: 'allExtensionNumbersResponse', value: { baseTypeName: query.value, extensionNumber: [] } };
     }
     case undefined:
-      return { $case: 'errorResponse', value: { errorCode: GrpcCode.invalidArgument, errorMessage: 'nothing asked' } };
+      return { $case: 'errorResponse', value: { errorCode: GrpcCode.invalidArgument, errorMessage: 'empty request' } };
   }
 }
 

@@ -76,5 +76,5 @@ function requestCountError(): GrpcError {
 }
 
 function stallError(stallMs: number): GrpcError {
-  return new GrpcError(GrpcCode.deadlineExceeded, `the client read nothing of the stream for ${stallMs / 1_000} s`);
+  return new GrpcError(GrpcCode.deadlineExceeded, `the client has not read from the stream for ${stallMs / 1_000} s`);
 }

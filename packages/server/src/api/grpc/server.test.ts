@@ -15,7 +15,7 @@ const METER: GrpcMeter = {
   forMethod: () => ({ started: 0, onReceived: () => undefined, onSent: () => undefined, onEnded: () => undefined }),
 };
 
-test('the simultaneous expiry of many calls of one client does not starve another client', async () => {
+test('many calls expiring together on one connection do not starve another client', async () => {
   const COUNT = 50;
   let abortedCount = 0;
   let abortedBeforeAnswer = COUNT;

@@ -18,7 +18,7 @@ import { encodeMessagePrefix, type LongResponse } from './long-response.ts';
 
 /**
  * Handles a unary call. `signal` aborts when the client's deadline has passed or the client is gone. `timeoutMs` is the
- * length of that deadline, or null if there is none. `metadata` is missing if the caller is not a gRPC client.
+ * timeout that the client requested, or null if there is none. `metadata` is missing if the caller is not a gRPC client.
  */
 export type UnaryHandler = (
   message: Uint8Array,
@@ -359,7 +359,8 @@ class Call implements StreamReader {
 }
 
 /**
- * A shared error instance, because a stack trace costs more than the rest of a call, and thousands may end together.
+ * A shared error instance, because a stack trace costs more than the rest of a call, and thousands of calls may end
+ * together.
  */
 const CANCELLED = new GrpcError(GrpcCode.cancelled, 'the client is gone');
 
@@ -400,7 +401,7 @@ function unzip(message: Uint8Array, maxOutputLength: number): Uint8Array {
   }
 }
 
-/** A long response is aborted if its client reads nothing for this long, because it pins pages of the store. */
+/** A long response pins pages of the store, so it is aborted if its client reads nothing for this long. */
 export const STALL_MS = 60_000;
 
 const RESPONSE = { ':status': 200, 'content-type': 'application/grpc' } as const;

@@ -194,7 +194,7 @@ describe.skipIf(etcdctlVersion === null)('etcdctl', () => {
     await etcdctl(['endpoint', 'health']);
     expect(await etcdctl(['endpoint', 'status'])).toContain('8e9e05c52164694d');
     const url = `--endpoints=http://127.0.0.1:${listener.port}`;
-    expect(await etcdctl([url, 'endpoint', 'status']), 'it sends the whole URL as the host').toContain(
+    expect(await etcdctl([url, 'endpoint', 'status']), 'etcdctl sends the whole URL as the host').toContain(
       '8e9e05c52164694d',
     );
     expect(await etcdctl(['member', 'list'])).toContain('8e9e05c52164694d, started, a, http://127.0.0.1:2380');
@@ -221,7 +221,7 @@ describe.skipIf(!hasCurl)('curl, which is built on nghttp2', () => {
   const url = (path: string): string => `http://127.0.0.1:${listener.port}${path}`;
   const HTTP2_ARGS = [...PRINT_VERSION_ARGS, '--http2-prior-knowledge'];
 
-  test('serves health, metrics and JSON over HTTP/2', async () => {
+  test('fetches health, metrics and JSON over HTTP/2', async () => {
     expect(await run('curl', [...HTTP2_ARGS, url('/readyz')])).toBe('ok\n2 200');
     expect(await run('curl', [...HTTP2_ARGS, url('/metrics')])).toMatch(/\netcd_server_has_leader 1\n[^]*2 200$/);
     const value = Buffer.alloc(600_000, 'value').toString('base64');
@@ -261,7 +261,7 @@ if (!hasGrpcJava)
   );
 
 test.skipIf(!hasGrpcJava)(
-  'grpc-java makes a thousand calls on one connection, also with gzip, and keeps its watch',
+  'grpc-java makes a thousand gzipped calls on one connection while its watch stays open',
   async () => {
     const source = fileURLToPath(new URL('../../testing/grpc-java.fixture.java', import.meta.url));
     const classPath = jars.map((name) => join(JARS, name)).join(delimiter);
@@ -282,7 +282,7 @@ test.skipIf(!hasGrpcJava)(
     /** Resolves once the call has printed `count` lines. */
     const waitForLines = async (id: string, count: number): Promise<string[]> => {
       while ((received.get(id)?.length ?? 0) < count) {
-        if (java.exitCode !== null) throw new Error('java has ended');
+        if (java.exitCode !== null) throw new Error('the Java process has exited');
         await new Promise<void>((resolve) => {
           notify = resolve;
         });

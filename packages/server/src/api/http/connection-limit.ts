@@ -15,9 +15,9 @@ export const MAX_CONNECTIONS = 32_768;
  */
 const FILE_DESCRIPTOR_FRACTION = 0.75;
 /**
- * Number of spare connections accepted beyond the limit: a share of the limit, clamped to min and max. They serve
- * health checks, and return an error to other clients. A supervisor that got no response would kill the member
- * needlessly.
+ * Number of spare connections accepted beyond the limit: a fraction of the limit, clamped to `min` and `max`. Spare
+ * connections serve health checks, and return an error for other requests. Without them, a supervisor would get no
+ * response and kill the member needlessly.
  */
 const SPARE_CONNECTIONS = { min: 64, max: 1_024, share: 0.1 };
 const SERVED_BEYOND_LIMIT = [...OPEN_PATHS, '/polder/status'];
@@ -48,7 +48,7 @@ export class ConnectionLimit {
   }
 
   get #limitMessage(): string {
-    return `This member has reached its maximum of ${this.#maxConnections} client connections. Use another member, or close some.`;
+    return `This member has reached its maximum of ${this.#maxConnections} client connections. Use another member, or close some connections.`;
   }
 
   add(socket: Socket): void {
@@ -97,6 +97,7 @@ export class ConnectionLimit {
     return true;
   }
 
+  /** Writes the connection metrics. */
   write(out: Exposition): void {
     out.gauge('polder_client_connections', 'Client connections.', this.sockets.size);
     out.gauge('polder_client_connections_max', 'Maximum number of client connections.', this.#maxConnections);

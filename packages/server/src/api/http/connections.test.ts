@@ -184,7 +184,7 @@ test('a port at its connection limit logs a warning, serves health checks, and r
     const rejected = await GrpcClient.connect('127.0.0.1', listener.port, 60_000);
     await expect(rejected.call(STATUS, EMPTY, CALL_OPTIONS)).rejects.toMatchObject({
       code: 14,
-      message: `This member has reached its maximum of ${MAX_CONNECTIONS} client connections. Use another member, or close some.`,
+      message: `This member has reached its maximum of ${MAX_CONNECTIONS} client connections. Use another member, or close some connections.`,
     });
     await rejected.close();
     const probe = await GrpcClient.connect('127.0.0.1', listener.port, 60_000);

@@ -89,7 +89,7 @@ test('allowed hosts may have a scheme, a port, spaces and capitals', async () =>
 });
 
 test.each(['', '*.example', 'a.example/path', 'a.example b.example', 'ann@a.example'])(
-  'the allowed host "%s", which no request could match, is rejected at the start',
+  'the whitelist entry "%s", which no request could match, is rejected at startup',
   async (host) => {
     await expect(startMember({ ...SINGLE_MEMBER, hostWhitelist: [host] })).rejects.toMatchObject({
       code: 'InvalidOptions',

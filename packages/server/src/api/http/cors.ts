@@ -1,4 +1,7 @@
-/** CORS and DNS rebinding protection: a web page must not use a store just because its visitor can reach it. */
+/**
+ * CORS and DNS rebinding protection. A web page must not gain access to a store merely because the visitor's browser
+ * can reach the store.
+ */
 import { isIP } from 'node:net';
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 import { PolderError } from '@polder/core';
@@ -32,7 +35,7 @@ export function checkOrigin({ headers: { origin } }: HttpRequest, { origins }: C
   if (origin === undefined || origins.has(origin) || origins.has('*')) return null;
   return new GrpcError(
     GrpcCode.permissionDenied,
-    'Requests from web pages are not allowed. Do not send the header Origin.',
+    'Requests from web pages are not allowed. Do not send the Origin header.',
   );
 }
 
@@ -59,7 +62,7 @@ export function checkDnsRebinding({ headers, socket }: HttpRequest, memberUrls: 
   const host = parseHost(`http://${headers.host ?? ''}`);
   if (host === '' || isIP(host) !== 0 || PRIVATE_NAME.test(host) || memberUrls.some((url) => parseHost(url) === host))
     return null;
-  const text = `${host} could be a web page's name for this member. Use its IP address, a host name from the cluster's configuration, or TLS.`;
+  const text = `${host} is rejected to prevent DNS rebinding. Use the member's IP address, a host name from the cluster's configuration, or TLS.`;
   return new GrpcError(GrpcCode.permissionDenied, text);
 }
 

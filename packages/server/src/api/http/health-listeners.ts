@@ -21,8 +21,8 @@ export class HealthListeners {
   }
 
   /**
-   * Listens on these URLs, then runs `listenOthers`. If anything fails, it closes the listeners again. Throws
-   * `PortInUse` or `CannotListen`.
+   * Listens on these URLs, then runs `listenOthers`. If either step fails, closes the listeners that were opened.
+   * Throws `PortInUse` or `CannotListen`.
    */
   async listen(urls: readonly string[], listenOthers: () => Promise<void>): Promise<void> {
     try {

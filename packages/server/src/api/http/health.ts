@@ -12,7 +12,7 @@ import type { HttpRequest, HttpResponse } from './exchange.ts';
 
 const CONFIRM_TIMEOUT_MS = 2000;
 
-const CATCHING_UP = 'this member has just started, and still applies what the cluster has committed';
+const CATCHING_UP = 'this member has just started and is still applying committed entries';
 const FIRST_START_HINT =
   'the first start of a cluster needs 3 of 3 members, or 4 of 5. A joining member waits until it is added';
 

@@ -72,7 +72,7 @@ describe('a request', () => {
     await expectStillServes();
   });
 
-  test('a request over 2 MiB is rejected by its size before it is read', async () => {
+  test('a request over 2 MiB is rejected on its length prefix, before its body is read', async () => {
     const message = encodePut(bytes('k'), new Uint8Array(3 * 1024 * 1024));
     const text = `grpc: received message larger than max (${message.length} vs. ${MAX_MESSAGE_BYTES})`;
     expect(await callForError(PUT, message)).toEqual([8, text]);
@@ -182,7 +182,7 @@ describe('a frame', () => {
     }
   });
 
-  test('is rejected if it has an invalid flag, unexpected compression or an early end', () => {
+  test('is rejected if it has an invalid flag, is unexpectedly compressed or is truncated', () => {
     const catchErrorCode = (act: () => unknown): number => {
       try {
         act();
@@ -202,7 +202,7 @@ describe('a frame', () => {
   });
 });
 
-test('invalid bytes after or instead of an HTTP/2 preface affect no other client', async () => {
+test('invalid bytes after or instead of an HTTP/2 preface do not affect other clients', async () => {
   for (const garbage of [
     'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\xff\xff\xff\xff',
     '\0\0\0\0\0\0',
@@ -236,7 +236,7 @@ test('a client that cannot connect knows that its request was not sent', async (
   await expect(failed).rejects.toMatchObject({ code: GrpcCode.unavailable, neverSent: true });
 });
 
-test('a call that a closing server refuses is reported as never sent', async () => {
+test('a call refused by a closing server is reported as never sent', async () => {
   const server = createServer().on('stream', (stream) => {
     stream.on('error', () => undefined);
     stream.close(constants.NGHTTP2_REFUSED_STREAM);
@@ -249,7 +249,7 @@ test('a call that a closing server refuses is reported as never sent', async () 
   server.close();
 });
 
-test('a call that a closing server interrupts has an unknown outcome', async () => {
+test('a call interrupted by a closing server has an unknown outcome', async () => {
   store.isStuck = true;
   const call = client.call(PUT, encodePut(bytes('k'), bytes('v')), CALL_OPTIONS);
   const outcome = expect(call).rejects.toMatchObject({ code: GrpcCode.unavailable, neverSent: false });

@@ -102,7 +102,7 @@ test('a new member explains that the first start needs more members', async () =
 test('a member without a leader names the voters that it is not connected to', async () => {
   await store.propose({ type: 'put', key: new Uint8Array([1]), value: new Uint8Array() });
   const [self] = store.members();
-  if (self === undefined) throw new Error('the store has a member');
+  if (self === undefined) throw new Error('expected one member');
   const others = ['b', 'c', 'd'].map((name, at) => ({ ...self, name, number: at + 2, isLearner: name === 'd' }));
   vi.spyOn(store, 'members').mockReturnValue([self, ...others]);
   store.failure = 'NoLeader';

@@ -8,8 +8,8 @@ import type { HttpRequest, HttpResponse } from './exchange.ts';
 const { createServer } = process.getBuiltinModule('node:http');
 
 /**
- * The keep-alive timeout. It is long because proxies keep idle connections open, some for ten minutes. If this side
- * closed one first, the proxy's next request could be lost.
+ * The keep-alive timeout. It is long because proxies keep idle connections open, some for ten minutes. If the server
+ * closed such a connection first, the proxy's next request could be lost.
  */
 const KEEP_ALIVE_MS = 24 * 3_600_000;
 /** Maximum number of pipelined requests on one connection. */

@@ -117,7 +117,7 @@ const REQUESTS: readonly TestRequest[] = [
   post('/v3/kv/range', { key: base64('key') }),
   post('/v3/kv/range', { key: base64('many'), range_end: base64('manz') }),
   post('/v3/kv/range', {}),
-  post('/v3/kv/range', 'this is no JSON'),
+  post('/v3/kv/range', 'this is not JSON'),
   post('/v3/kv/put', { key: base64('k'), value: 'A'.repeat(5_000_000) }),
   post('/v3/nothing', {}),
   post('/polder/links', '[]'),

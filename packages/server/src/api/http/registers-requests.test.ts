@@ -15,7 +15,7 @@ test.each([
   ['{"key":"a","value":"x","timeoutMs":"5s"}', 'must be numbers'],
   ['{"key":"a","value":"x","token":7}', 'must be strings'],
   ['{"key":"a","value":7}', 'value must be a string'],
-])('the write %s is rejected without an effect', async (body, reason) => {
+])('the write %s is rejected and has no effect', async (body, reason) => {
   const headers = { 'content-type': 'application/json' };
   const response = await fetch(`${member.clientUrl}/polder/registers/write`, { method: 'POST', headers, body });
   const error = { code: 'InvalidRequest', outcome: 'notApplied', message: expect.stringContaining(reason) };

@@ -26,9 +26,9 @@ export function grpcRequester({ connection, headers }: ServerStream, users: Cert
 }
 
 /**
- * Builds the requester of a plain HTTP request. As in etcd, client certificates are ignored, because a proxy presents
- * one certificate for all its clients. The certificate counts only if the request's `PROOF_HEADER` proves that the
- * client itself made the TLS connection.
+ * Builds the requester of a plain HTTP request. As in etcd, client certificates are normally ignored, because a proxy
+ * presents one certificate for all its clients. A certificate is used only if the request's `PROOF_HEADER` proves that
+ * the client itself made the TLS connection.
  */
 export function httpRequester(request: HttpRequest, users: CertificateUsers): Requester {
   const { headers, socket } = request;

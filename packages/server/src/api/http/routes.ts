@@ -17,7 +17,7 @@ import { buildStatus, type HealthContext, PROBE_PATHS, serveHealth, serveProbe, 
 import { REGISTERS_PATHS, serveRegisters } from './registers-routes.ts';
 
 const HOST_NOT_ALLOWED =
-  'This member may not be called by this host name. Use another one, or add it to --host-whitelist.\n';
+  'This host name is not allowed for this member. Use an allowed name, or add this one to --host-whitelist.\n';
 
 export interface RouteContext extends GatewayContext, HealthContext {
   readonly metrics: readonly MetricSource[];

@@ -8,7 +8,7 @@ const PREFACE = 'PRI * HTTP/2.0';
 const HANDSHAKE_RECORD = 0x16;
 const SNIFF_TIMEOUT_MS = 10_000;
 
-/** Reads the first bytes of a connection, puts them back, and calls `handOver` with the connection paused. */
+/** Peeks at the first bytes of a connection, and calls `onProtocol` with the connection paused. */
 export function sniff(socket: Socket, handOver: (protocol: SniffedProtocol) => void): void {
   let received: Buffer<ArrayBufferLike> = Buffer.alloc(0);
   const timer = setTimeout(() => socket.destroy(), SNIFF_TIMEOUT_MS);

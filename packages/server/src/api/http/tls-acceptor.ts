@@ -13,7 +13,8 @@ import { type SniffedProtocol, sniff } from './sniff.ts';
 export type Serve = (socket: Socket, isHttp2: boolean) => void;
 
 /**
- * ALPN protocols in order of preference. HTTP/2 is first, because proxies offer both and send gRPC over the chosen one.
+ * ALPN protocols in order of preference. HTTP/2 is first because proxies offer both and then send gRPC, which needs
+ * HTTP/2, over whichever was negotiated.
  */
 const PROTOCOLS = ['h2', 'http/1.1'];
 const HANDSHAKE_TIMEOUT_MS = 10_000;

@@ -84,7 +84,7 @@ function fetchHealth(port: number, tls: ClientCredentials): Promise<string> {
   });
 }
 
-test('gRPC and HTTP share a TLS port, also for third-party clients', async () => {
+test('gRPC and HTTP share a TLS port, which third-party clients can use too', async () => {
   const port = await listen(server);
   const tls = { ca: readPem(authority.caFile) };
   expect(await callStatus(port, tls)).toBeGreaterThan(0);
@@ -95,7 +95,7 @@ test('gRPC and HTTP share a TLS port, also for third-party clients', async () =>
   etcd.close();
 });
 
-test('with a trusted CA, only clients with a certificate from it are served', async () => {
+test('with a trusted CA, only clients with a certificate issued by that CA are served', async () => {
   const port = await listen({ ...server, trustedCaFile: authority.caFile });
   expect(await callStatus(port, credentialsFor(clientFiles))).toBeGreaterThan(0);
   await expect(callStatus(port, { ca: readPem(authority.caFile) })).rejects.toThrow('it asks for a certificate');
@@ -140,7 +140,7 @@ test('a revoked certificate is rejected for new connections, and the log says wh
   await expect(callStatus(port, credentialsFor(clientFiles))).rejects.toThrow('perhaps it does not trust');
   expect(warnings).toEqual(['a connection was rejected: its certificate was revoked: give it a new one']);
   expect(await callStatus(port, credentialsFor(await authority.issue('other')))).toBeGreaterThan(0);
-  expect((await existingClient.call(STATUS, EMPTY, { timeoutMs: 60_000 })).length, 'open ones stay').toBeGreaterThan(0);
+  expect((await existingClient.call(STATUS, EMPTY, { timeoutMs: 60_000 })).length, 'stays open').toBeGreaterThan(0);
   await existingClient.close();
 });
 
@@ -181,7 +181,7 @@ test('replaced certificates are used for new connections; broken ones are ignore
   for (let n = 0; n < 2; n++)
     expect(await callStatus(port, { ca: readPem(untrustedAuthority.caFile) })).toBeGreaterThan(0);
   const broken = warnings.filter((warning) => warning.includes('live.crt does not hold a certificate'));
-  expect(broken, 'it is said once').toHaveLength(1);
+  expect(broken, 'the warning is logged only once').toHaveLength(1);
 });
 
 test('a client that stops sending or reading does not prevent the port from closing', async () => {

@@ -3,8 +3,8 @@ import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 import { RegisterError } from '../../registers/error.ts';
 
 /**
- * Runs a register operation and converts its error into a gRPC status. The status details report whether it may have
- * taken effect.
+ * Runs a register operation and converts its error into a gRPC status. The status details report whether the operation
+ * may have taken effect.
  */
 export async function withGrpcErrors<Response>(perform: () => Promise<Response>): Promise<Response> {
   try {
@@ -26,7 +26,7 @@ function toGrpcError(error: RegisterError): GrpcError {
   return new GrpcError(toGrpcCode(error), message, { details, cause: error });
 }
 
-/** gRPC clients retry calls that failed with UNAVAILABLE, so only errors without any effect get this status. */
+/** gRPC clients retry calls that fail with UNAVAILABLE, so that status is used only if the operation had no effect. */
 function toGrpcCode({ code, outcome }: RegisterError): number {
   switch (code) {
     case 'InvalidRequest':

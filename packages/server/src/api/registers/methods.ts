@@ -124,7 +124,7 @@ function capTimeout(timeoutMs: number, deadlineMs: number | null): number {
 
 function levelFromWire(wire: number): Level | undefined {
   if (wire < 0 || wire >= LEVELS.length)
-    throw invalidRequest(`unknown level ${wire}; the client may be of another version`);
+    throw invalidRequest(`unknown level ${wire}; the client may be running a different version`);
   return LEVELS[wire];
 }
 

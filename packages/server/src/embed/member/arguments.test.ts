@@ -8,7 +8,7 @@ import {
   writeEtcdFile,
 } from '../../index.ts';
 
-/** Casts a value of the wrong type, as a JavaScript caller could pass it. */
+/** Disables type checking for a value, to mimic a JavaScript caller that passes the wrong type. */
 const untyped = (value?: unknown) => value as never;
 
 class Counter {
@@ -33,7 +33,7 @@ const calls: [problem: string, call: () => unknown][] = [
   ['Member a is named twice', () => network.partition(['a'], ['a'])],
   ['options.members[0] lacks name', () => startMember({ name: 'a', members: [untyped({ id: 1 })] })],
   ['is a class. The member was not started. Usage:', () => startReplicated(untyped({ stateMachine: Counter }))],
-  ['the method apply, and its result is missing', () => startReplicated(untyped({ stateMachine: () => {} }))],
+  ['the method apply, but its result is missing', () => startReplicated(untyped({ stateMachine: () => {} }))],
   ['the name of a member must be a string', () => member.membership.remove(untyped())],
   ['options must be an object, and is 5', () => member.keepAlive(1n, untyped(5))],
   ['options has no field "timeout"', () => session.close(untyped({ timeout: 5 }))],

@@ -8,7 +8,7 @@ import { writeCertificateMetrics } from './certificate-metrics.ts';
 
 const directory = temporaryDirectory();
 
-test('metrics show when the current certificate expires, even if nobody has connected since it was replaced', async () => {
+test('the expiry metric reflects a replaced certificate even before any new connection', async () => {
   const authority = await TestAuthority.create(directory);
   const files = await authority.issue('m1', { expired: true });
   const logger = { debug: () => undefined, info: () => undefined, warn: () => undefined };

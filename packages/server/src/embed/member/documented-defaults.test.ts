@@ -22,7 +22,7 @@ test.each([
   ['watchProgressNotifyInterval', `${PROGRESS_MS / 60_000}m`],
   ['authTokenTtl', `${TOKEN_TTL}`],
   ['slowRequestMs', `${SLOW_REQUEST_MS}`],
-])('docs/CONFIGURATION.md has the default of %s', (field, actualDefault) => {
+])('docs/CONFIGURATION.md states the actual default of %s', (field, actualDefault) => {
   const [, , documented] = rows.find(([names]) => names?.endsWith(`\`${field}\``)) ?? [];
   expect(documented).toBe(actualDefault);
 });

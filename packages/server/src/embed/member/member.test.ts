@@ -99,7 +99,7 @@ function createGatedFileSystem(): { fileSystem: FileSystem; hold: () => Promise<
 }
 
 describe('a member', () => {
-  it('acknowledges no write before its fdatasync has finished (R2, R28)', async () => {
+  it('does not acknowledge a write until its fdatasync has finished (R2, R28)', async () => {
     const { fileSystem, hold } = createGatedFileSystem();
     const member = await start(await loopbackMembers(1), 'm1', { fileSystem });
     const client = await connect(member);
@@ -128,7 +128,7 @@ describe('a member', () => {
   it('stops with DirectoryReplaced if its directory was emptied, while the others continue (R26)', async () => {
     const members = await loopbackMembers(3);
     const [one, two, three] = await Promise.all(['m1', 'm2', 'm3'].map((name) => start(members, name)));
-    if (one === undefined || two === undefined || three === undefined) throw new Error('three members were started');
+    if (one === undefined || two === undefined || three === undefined) throw new Error('expected three members');
     const client = await connect(one);
     await put(client, 'key', 'value');
     // Each member must have joined before one of them may stop.
@@ -155,14 +155,14 @@ describe('a member', () => {
       const close = storage.close.bind(storage);
       storage.close = async () => {
         await close();
-        throw new Error('as the test asked');
+        throw new Error('injected failure');
       };
       return storage;
     };
     const options = { dataDirectory: join(directory, 'alone') };
     const member = await startMember(options, { createStorage });
     await member.close();
-    expect(await member.stopped).toMatchObject({ message: 'as the test asked' });
+    expect(await member.stopped).toMatchObject({ message: 'injected failure' });
     await (await startMember(options)).close();
   });
 
@@ -179,17 +179,17 @@ describe('a member', () => {
       { dataDirectory: join(directory, 'unmade') },
       {
         createStorage: () => {
-          throw new Error('as the test asked');
+          throw new Error('injected failure');
         },
       },
     );
-    await expect(failedStart).rejects.toThrow('as the test asked');
+    await expect(failedStart).rejects.toThrow('injected failure');
     expect(leakedTimers()).toEqual([]);
     vi.restoreAllMocks();
     await (await startMember({ dataDirectory: join(directory, 'unmade') })).close();
   });
 
-  it('starts although peers are probed while its disk is still being opened', async () => {
+  it('starts even if the peer probe timer fires while its disk is still being opened', async () => {
     vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
     const mkdir = (path: string) => {
       vi.advanceTimersByTime(10_000);
@@ -205,7 +205,7 @@ describe('a member', () => {
   it('releases its directory if its client port is in use', async () => {
     const members = await loopbackMembers(1);
     const [self] = members;
-    if (self === undefined) throw new Error('one address was made');
+    if (self === undefined) throw new Error('expected one member address');
     const blocker = createServer();
     await new Promise<void>((resolve) => blocker.listen(self.clientPort, self.clientHost, resolve));
     await expect(start(members, 'm1')).rejects.toMatchObject({ code: 'PortInUse' });
@@ -219,7 +219,7 @@ describe('a member whose listen address differs from its advertised one, as behi
     const listenPorts = await Promise.all(Array.from({ length: 4 }, () => freePort()));
     const members = await loopbackMembers(2);
     const advertisedPorts = members.flatMap(({ peerPort, clientPort }) => [peerPort, clientPort]);
-    // Forwards each announced port to the one on which its member listens.
+    // Forwards each advertised port to the corresponding listen port.
     const forwarders = advertisedPorts.map((port, at) =>
       createServer((socket) => {
         const target = dial(listenPorts[at] ?? 0, '127.0.0.1');
@@ -274,7 +274,7 @@ describe('certificates for clients', () => {
     });
     await expect(startReplicated({ name: 'm1', members, stateMachine, clientTls })).rejects.toMatchObject({
       code: 'InvalidOptions',
-      message: expect.stringContaining('startReplicated opens none'),
+      message: expect.stringContaining('startReplicated does not open'),
     });
   });
 });

@@ -78,8 +78,8 @@ export type MemberOptions = EmbeddedOptions &
      */
     readonly cors?: readonly string[];
     /**
-     * Where to listen for clients, such as `['http://0.0.0.0:2379']`, if that differs from the `clientHost` and
-     * `clientPort` that they use. With `clientTls` write https.
+     * Where to listen for clients, such as `['http://0.0.0.0:2379']`, if that differs from the advertised `clientHost`
+     * and `clientPort`. Use `https` if `clientTls` is set.
      */
     readonly listenClientUrls?: readonly string[];
     /**
@@ -102,8 +102,8 @@ export type MemberOptions = EmbeddedOptions &
     /** Maximum number of concurrent gRPC calls and streams per client connection. Default: no limit. */
     readonly maxConcurrentStreams?: number;
     /**
-     * Host names by which HTTP clients may call this member if it does not use TLS; `*` allows all. This does not apply to
-     * gRPC. Default: all.
+     * Host names that plain HTTP clients may use to address this member; `*` allows all. The check does not apply to
+     * TLS or gRPC. Default: all.
      */
     readonly hostWhitelist?: readonly string[];
     /** Maximum number of watches, counting remote clients and this process. Default: 100,000. */
@@ -164,7 +164,7 @@ export class Member extends StoreClient {
 }
 
 /**
- * Starts a member. `startMember()` runs a single member in memory, and `startMember({ dataDirectory })` one on disk.
+ * Starts a member. `startMember()` runs a single member in memory, and `startMember({ dataDirectory })` on disk.
  * With `members` and `name` it belongs to a cluster.
  *
  * Resolves when the member has applied everything that was committed when it started. If the member is new or reaches
@@ -319,7 +319,7 @@ function createSpaceMonitor(
     onRepairShort: () =>
       logger.warn(
         { directory: dataDirectory },
-        `the repair needs disk space for about twice the data, and waits if it has less; free some, or delete ${DAMAGED_STORE} in the data directory, which is kept only for diagnosis`,
+        `the repair needs disk space of about twice the data size, and waits until that is available; free some space, or delete ${DAMAGED_STORE} in the data directory, which is kept only for diagnosis`,
       ),
     onDisk: (isShort) => {
       if (!isShort) return logger.info('the disk has free space again');

@@ -14,7 +14,7 @@ const RETRY_MS = 100;
 const PASSWORD: Kind = (value, name) => (typeof value === 'string' ? null : `${name} must be a string`);
 
 /**
- * Sets a user's password and grants the role root, creating the user if necessary. `member` runs in this process, so it
+ * Sets a user's password and grants the root role, creating the user if necessary. `member` runs in this process, so it
  * needs no login. The change goes through the log, and the call is idempotent. Throws an OperationError if no quorum
  * responds before the signal aborts, and `InvalidRequest` for a user that was created without a password.
  */
@@ -69,6 +69,6 @@ function toGrpcError(code: KvErrorCode): GrpcError {
 
 /** As in etcd, a user without a password logs in only by certificate, and the store ignores a new password. */
 function noPasswordError(user: string): OperationError {
-  const message = `The user "${user}" was created without a password and cannot get one, so nothing was changed. Name a new user (--user), who gets the role root.`;
+  const message = `The user "${user}" was created without a password and cannot be given one, so nothing was changed. Specify a new user (--user), who will be granted the root role.`;
   return new OperationError('InvalidRequest', 'notApplied', message);
 }

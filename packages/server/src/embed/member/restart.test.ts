@@ -56,7 +56,7 @@ describe.each([
   { consensus: 'raft', storage: 'lmdb' },
   { consensus: 'raft', storage: 'memory' },
   { consensus: 'paxos', storage: 'lmdb' },
-] as const)('a member of a cluster with $consensus and its storage in $storage', (variant) => {
+] as const)('a cluster member with $consensus and $storage storage', (variant) => {
   it('waits until it has caught up after a restart, instead of serving clients from stale state', async () => {
     const members = await threeMembers();
     const startC = () => start({ name: 'c', members, network, timing: NO_ELECTIONS, ...variant });
@@ -141,7 +141,7 @@ describe.each([
   });
 });
 
-it('a member with PBFT serves no weak read from its stale state', async () => {
+it('a PBFT member does not serve weak reads from stale state', async () => {
   const start = async (name: string): Promise<Member> => {
     const dataDirectory = join(directory, name);
     const member = await startMember({ ...pbftOptions(name), network, dataDirectory });
@@ -156,7 +156,7 @@ it('a member with PBFT serves no weak read from its stale state', async () => {
   expect(text((await restarted.get('job', { local: true }))?.value ?? utf8(''))).toBe('new');
 });
 
-it('a member that waits to be added does not report keys as missing', async () => {
+it('a member that is waiting to be added does not report keys as missing', async () => {
   const singleMember = [{ name: 'a', id: 1 }];
   const a = await start({ name: 'a', members: singleMember, network });
   await a.put('job', 'here');

@@ -13,7 +13,7 @@ const cluster = (...ids: readonly number[]) => ({
 const pbft = () => ({ ...cluster(1, 2, 3, 4), consensus: 'pbft' as const });
 
 test.each<[string, MemberOptions, string]>([
-  ['two members with one id', cluster(1, 1), 'InvalidMembers'],
+  ['two members with the same id', cluster(1, 1), 'InvalidMembers'],
   ['the id 0', cluster(0, 1), 'InvalidMembers'],
   ['peers without ports or a network', { name: 'm1', members: membersWithIds(1, 2) }, 'NoPeerAddress'],
   ['PBFT with lease reads', { ...pbft(), leaseReads: true }, 'NeedsRaft'],

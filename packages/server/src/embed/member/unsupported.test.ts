@@ -7,7 +7,7 @@ import { LocalNetwork } from '../../host/local-network.ts';
 import { startReplicated } from '../state-machine/replicated.ts';
 import { startMember } from './member.ts';
 
-test('a member that runs PBFT rejects transfers, snapshots on demand and changes of the membership', async () => {
+test('a PBFT member rejects leadership transfers, on-demand snapshots and membership changes', async () => {
   const stateMachine = () => ({ apply: (count: number) => count, snapshot: () => 0, restore() {}, view: () => 0 });
   const cluster = { name: 'a', members: [{ name: 'a', id: 1 }], network: new LocalNetwork() };
   const member = await startReplicated({ ...cluster, consensus: 'pbft', stateMachine });
@@ -25,7 +25,7 @@ test('the only voter cannot be demoted, and may transfer leadership to itself', 
   expect(await member.transferLeadership('a')).toMatchObject({ name: 'a' });
 });
 
-test('a directory whose log relies on LMDB does not start in memory, and keeps its data', async () => {
+test('an LMDB data directory cannot be opened with memory storage, and keeps its data', async () => {
   const dataDirectory = temporaryDirectory();
   const sizes = { snapshotEntries: 2, trailingEntries: 0, segmentBytes: 100, checkpoints: { checkpointUs: 0 } };
   const first = await startMember({ dataDirectory }, { sizes });

@@ -16,8 +16,8 @@ const TYPES = ['plain', 'once', 'open', 'end'] as const;
 const TYPE_BYTES = 1;
 
 /**
- * Size of the buffer that all commands share. Allocating an array for each would cost more than the rest of the
- * encoding.
+ * Size of the encoding buffer that all commands share. Allocating an array per command would cost more than the rest of
+ * the encoding.
  */
 const SHARED_BYTES = 32 * 1024;
 const sharedWriter = new ByteWriter(SHARED_BYTES);

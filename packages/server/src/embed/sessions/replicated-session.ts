@@ -59,7 +59,7 @@ export class ReplicatedSession<Command, Result> implements AsyncDisposable {
    * executed but its result was too large to cache.
    */
   async propose(command: Command, options?: SessionOptions): Promise<Result> {
-    // Encode the command now, because its caller may change it while it waits for earlier ones.
+    // Encode the command now, because the caller may mutate it while it is queued behind earlier commands.
     const bytes = unwrapPlain(this.#codec.encode(command));
     return this.#sequence.run(async (sequence, attemptOptions, accepted) => {
       const once: Envelope = { type: 'once', session: this.#id, sequence, command: bytes };
@@ -79,8 +79,8 @@ export class ReplicatedSession<Command, Result> implements AsyncDisposable {
   }
 
   /**
-   * Closes with a short timeout and ignores failures, so that they mask no error of the `await using` block. A leaked
-   * session is harmless.
+   * Closes with a short timeout and ignores failures, so that they do not mask an error thrown in the `await using`
+   * block. A leaked session is harmless.
    */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close({ timeoutMs: DISPOSE_MS }).catch((error: unknown) => {

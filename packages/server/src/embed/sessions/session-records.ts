@@ -76,7 +76,7 @@ export class SessionRecords {
 
   record(
     id: number,
-    command: Pick<SessionRecord, 'sequence' | 'checksum' | 'by' | 'isByState'>,
+    command: Pick<SessionRecord, 'sequence' | 'checksum' | 'by' | 'isProposerReplicated'>,
     result: Uint8Array,
   ): void {
     this.end(id);
@@ -129,7 +129,7 @@ function saveProposer(writer: ByteWriter, by: Origin | null): void {
   writer.varint(by.boot);
 }
 
-/** Returns whether both origins are the same process. An unknown `first` counts as the same. */
+/** Returns whether both origins are the same process. If no origin was recorded, they count as the same. */
 export function isSameProcess(first: Origin | null, by: Origin): boolean {
   return first === null || (first.member === by.member && first.boot === by.boot);
 }

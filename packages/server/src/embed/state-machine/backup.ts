@@ -96,8 +96,9 @@ export async function restoreReplicated(options: RestoreReplicatedOptions): Prom
 }
 
 /**
- * Creates a member's data directory. `computeChecksum` returns a checksum of the source. `fill` writes the state and
- * returns its file name; if it fails, everything is removed again. Throws `NotEmpty` and the errors of `FileDisk.open`.
+ * Creates a member's data directory. `computeChecksum` returns a checksum of the source. `writeState` writes the state
+ * and returns its file name; if that fails, everything created so far is removed. Throws `NotEmpty` and the errors of
+ * `FileDisk.open`.
  */
 export async function createDataDirectory(
   path: string,

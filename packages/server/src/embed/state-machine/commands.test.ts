@@ -83,7 +83,7 @@ test('a state with a custom codec is restored from a snapshot', async () => {
 });
 
 describe('a session resumed from an old token', () => {
-  test('learns that its command was applied, if the result was too large to cache', async () => {
+  test('gets ResultNotKept if its command was applied but the result was too large to cache', async () => {
     const member = await startEcho();
     const session = await member.session();
     const { token } = session;

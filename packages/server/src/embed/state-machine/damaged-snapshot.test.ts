@@ -25,7 +25,7 @@ class Counter {
 
 afterEach(closeMembers);
 
-it('a member whose snapshot is damaged fetches the leader’s, and reports that in its metrics', async () => {
+it('a member replaces its damaged snapshot with the leader’s, and counts the repair in metrics', async () => {
   const directory = temporaryDirectory();
   const placements = new Map<string, MemberPlacement>();
   const start = (placement: MemberPlacement) => {
@@ -43,7 +43,7 @@ it('a member whose snapshot is damaged fetches the leader’s, and reports that 
   for (const file of readdirSync(dataDirectory))
     if (file.startsWith('snapshot-')) truncateSync(join(dataDirectory, file), 30);
 
-  const restarted = await track(start(placements.get(damaged.name) ?? expect.fail('the member was started')));
+  const restarted = await track(start(placements.get(damaged.name) ?? expect.fail('unknown member')));
   await waitFor('the repair', () => !restarted.health().isRepairing);
   expect(await restarted.propose(1)).toBe(5);
   expect(readdirSync(dataDirectory)).toContain('damaged-snapshot');

@@ -2,8 +2,8 @@
 const VALUE_BYTES = 8;
 
 /**
- * Estimates the encoded size of the public fields of `root`, without copying them, and stops once it exceeds
- * `maxBytes`. Below the root it follows only plain data, so that a logger or a socket does not count.
+ * Estimates the encoded size of the public fields of `root` without copying them, stopping once the estimate exceeds
+ * `maxBytes`. Below the root, only plain data is traversed, so that a logger or a socket does not count.
  */
 export function estimateBytes(root: object, maxBytes: number): number {
   const seen = new Set<object>();

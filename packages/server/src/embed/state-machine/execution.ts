@@ -32,8 +32,8 @@ export type Applied =
   /** An immutable result, which needs no encoding. */
   | { readonly type: 'constant'; readonly result: Constant }
   /**
-   * The result is encoded, because it may alias state that changes later. For a duplicate command, the optional field
-   * says which process proposed the original.
+   * The result is encoded, because it may alias state that changes later. `repeats` is set only for a duplicate
+   * command, and says which process proposed the original.
    */
   | { readonly type: 'result'; readonly result: Uint8Array; readonly repeats?: 'this process' | 'another' }
   /** A session was opened or ended. */
@@ -161,7 +161,7 @@ export class Execution<Result> {
     } catch (cause) {
       if (cause instanceof PolderError && PASS_THROUGH_ERRORS.includes(cause.code)) throw cause;
       const description = `the state machine threw at entry ${context.index}`;
-      const fix = 'Fix the state machine and restart them to apply it again';
+      const fix = 'Fix the state machine and restart the members to reapply the entry';
       const remedy = `Every member stops there. ${fix}, or set skipEntries: [${context.index}] on all of them.`;
       throw stateMachineError('ApplyFailed', description, cause, remedy);
     }

@@ -11,14 +11,20 @@ const PROBE_MS = 1_000;
 
 export interface Health {
   readonly hasLeader: boolean;
-  /** A write has been pending for several election timeouts. The member gives up leadership until it completes. */
+  /**
+   * Whether a disk write has been pending for several election timeouts. The member gives up leadership until that
+   * write completes.
+   */
   readonly isDiskStalled: boolean;
-  /** The member found its snapshot corrupt at startup, and serves no requests until it has received the leader's. */
+  /**
+   * Whether the member is repairing a snapshot that it found corrupt at startup. It serves no requests until it has
+   * received the leader's snapshot.
+   */
   readonly isRepairing: boolean;
   /**
-   * Staleness bound: a local read sees every command that any member acknowledged longer ago than this. It stays below
-   * about a second in a healthy cluster. It is null until measured; measuring begins with the first call of `health` or
-   * `metrics`.
+   * Staleness bound: a local read sees every command that any member acknowledged more than this many milliseconds ago.
+   * In a healthy cluster, the bound stays below about a second. Null until measured; measuring begins with the first
+   * call to `health` or `metrics`.
    */
   readonly localReadAgeMs: number | null;
   /** On a Raft or Paxos leader, the number of entries that each peer has not acknowledged. Empty on other members. */

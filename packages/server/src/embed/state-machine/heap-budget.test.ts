@@ -26,8 +26,8 @@ it('commands are accepted if the heap was already full of other data at startup'
 it.each([
   ['the default', 4_288, [], 4_096],
   ['a small heap', 262, ['--max-heap-size=262'], 236],
-  ['a limit for old objects', 292, ['--max-old-space-size=100'], 100],
-  ['little memory for new objects', 4_102, ['--max_semi_space_size=2'], 4_096],
+  ['an explicit old-space size', 292, ['--max-old-space-size=100'], 100],
+  ['a small semi-space', 4_102, ['--max_semi_space_size=2'], 4_096],
 ])('%s: only the young generation is excluded', (_, limit, flags, usable) => {
   const heap = { used_heap_size: 0, heap_size_limit: limit * 2 ** 20 };
   expect(Math.round(usableBytes(heap, flags) / 2 ** 20)).toBe(usable);

@@ -1,6 +1,6 @@
 /**
- * Rejects commands before the state machine exhausts the heap. Otherwise all members would run out of memory, and again
- * soon after each restart.
+ * Rejects commands before the state machine exhausts the heap. Otherwise all members would run out of memory, and would
+ * do so again soon after each restart.
  */
 import { constants, PerformanceObserver } from 'node:perf_hooks';
 import { getHeapStatistics } from 'node:v8';
@@ -19,8 +19,8 @@ const YOUNG_FLAG = /^--max[-_]semi[-_]space[-_]size=(\d+)$/;
 /** V8 aborts the process if garbage collection is ineffective above this fraction of the heap. */
 const MAX_HEAP_FRACTION = 0.8;
 /**
- * Commands are rejected only if the heap has grown by this fraction since the member started. Otherwise it is not the
- * state that fills it.
+ * Commands are rejected only if heap usage has grown by this fraction of the heap since the member started. With less
+ * growth, something other than the state is filling the heap.
  */
 const MIN_GROWTH_FRACTION = 0.5;
 

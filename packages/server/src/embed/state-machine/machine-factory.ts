@@ -14,13 +14,13 @@ export function checkedFactory<Machine extends object>(
       `options.stateMachine ${problem}. The member was not started. Usage: stateMachine: () => new Counter()`,
     );
   if (/^class\b/.test(Function.prototype.toString.call(create)))
-    throw invalidOptionsError('must be a function, and is a class');
+    throw invalidOptionsError('must be a function, but it is a class');
   return () => {
     const machine = create();
     const missing = methods.find((method) => typeof machine?.[method] !== 'function');
     if (missing === undefined) return machine;
     throw invalidOptionsError(
-      `must return an object with the method ${missing}, and its result is ${argumentChecks.shown(machine)}`,
+      `must return an object with the method ${missing}, but its result is ${argumentChecks.shown(machine)}`,
     );
   };
 }

@@ -34,7 +34,7 @@ class BankMachine implements ReplicatedStateMachine<Deposit, number, Balances, R
   #balances = new Map<string, number>();
 
   apply({ account, amount }: Deposit): number {
-    if (amount < 0) throw new RangeError('a deposit is not negative');
+    if (amount < 0) throw new RangeError('a deposit must be >= 0');
     const balance = (this.#balances.get(account) ?? 0) + amount;
     this.#balances.set(account, balance);
     return balance;
@@ -198,9 +198,9 @@ describe('a replicated state machine', () => {
     const bank = await start();
     await expect(bank.propose({ account: 'x', amount: -1 })).rejects.toMatchObject({
       outcome: 'unknown',
-      message: /a deposit is not negative/,
+      message: /a deposit must be >= 0/,
     });
-    expect(await bank.stopped).toMatchObject({ code: 'ApplyFailed', message: /entry \d+: a deposit is not negative/ });
+    expect(await bank.stopped).toMatchObject({ code: 'ApplyFailed', message: /entry \d+: a deposit must be >= 0/ });
   });
 
   it('stops its member if a result cannot be encoded for the dedup table', async () => {
@@ -248,12 +248,12 @@ describe('a replicated state machine', () => {
 
     class Incompatible extends BankMachine {
       override restore(): void {
-        throw new RangeError('what is this');
+        throw new RangeError('unknown format');
       }
     }
     await expect(start({ dataDirectory, stateMachine: () => new Incompatible() }, sizes)).rejects.toMatchObject({
       code: 'RestoreFailed',
-      message: /entry \d+: what is this/,
+      message: /entry \d+: unknown format/,
     });
   });
 
@@ -268,10 +268,10 @@ describe('a replicated state machine', () => {
   it('rethrows the errors of a query, and keeps running', async () => {
     const bank = await start();
     const broken = (): number => {
-      throw new RangeError('a mistake of the query');
+      throw new RangeError('a bug in the query');
     };
-    await expect(bank.read(broken)).rejects.toThrow('a mistake of the query');
-    expect(() => bank.readLocal(broken)).toThrow('a mistake of the query');
+    await expect(bank.read(broken)).rejects.toThrow('a bug in the query');
+    expect(() => bank.readLocal(broken)).toThrow('a bug in the query');
     expect(await bank.propose({ account: 'x', amount: 1 })).toBe(1);
   });
 
@@ -284,7 +284,7 @@ describe('a replicated state machine', () => {
 
 describe('a session of a replicated state machine', () => {
   it.each([{}, { retry: true }])(
-    'deduplicates a retry, even at another member with %j, and returns the first result (R21, R27)',
+    'deduplicates a retry on any member and returns the first result (options %j; R21, R27)',
     async (options) => {
       const { network, leader, followers } = await startBanks();
       const session = await leader.session();
@@ -303,7 +303,7 @@ describe('a session of a replicated state machine', () => {
     },
   );
 
-  it('rejects late commands after its end, and is never revived', async () => {
+  it('rejects late commands once closed, and is never revived', async () => {
     const { leader, followers } = await startBanks();
     const session = await leader.session();
     const { token } = session;
@@ -341,7 +341,7 @@ describe('a session of a replicated state machine', () => {
     expect(await last).toBe(1_001);
   });
 
-  it('executes commands in their order', async () => {
+  it('executes commands in submission order', async () => {
     const { leader } = await startBanks();
     const session = await leader.session();
     const results = [1, 2, 3].map((amount) => session.propose({ account: 'x', amount }));
@@ -399,14 +399,14 @@ describe('verifyDeterminism', () => {
     expect(Date.now()).toBeGreaterThan(0);
   });
 
-  it('finds different results of two machines', async () => {
+  it('detects when two machines return different results', async () => {
     let calls = 0;
     expect(await runAndReport(recorder(() => calls++))).toMatch(
       /the result differs when it is applied twice: "one 0" and "one 1"/,
     );
   });
 
-  it('finds data that is missing in a snapshot', async () => {
+  it('detects state that is missing from a snapshot', async () => {
     class Forgetful extends recorder(() => '') {
       #count = 0;
 

@@ -90,8 +90,8 @@ export type ReplicatedOptions<Command, Result, State, View> = EmbeddedOptions &
     readonly stateMachine: () => ReplicatedStateMachine<Command, Result, State, View> &
       NotAsync<NoInfer<Result>, 'apply must not be asynchronous'>;
     /**
-     * How often members compare digests of their states, if these have changed; null: never. Default: 5,000, while the
-     * state is smaller than 16 MiB.
+     * Interval at which members compare state digests, or null to disable comparison. An unchanged state is not
+     * compared. Default: 5,000, but only while the state is smaller than 16 MiB.
      */
     readonly compareStatesMs?: number | null;
     /** For development: executes each command twice, and stops with `NotDeterministic` if the results differ. */
@@ -151,7 +151,7 @@ export const REPLICATED_OPTIONS: KindsOf<OwnOptions> = {
 /** Options of `startMember` that `startReplicated` rejects, because they would have no effect. */
 export const UNSUPPORTED_OPTIONS = {
   clientTls: (_: unknown, name: string) =>
-    `${name} is for a port that serves the key-value store: startReplicated opens none`,
+    `${name} applies to the client port of the key-value store, which startReplicated does not open`,
 };
 /** Translates the snapshot options into the driver's sizes. Sizes set by tests take precedence. */
 export function withSnapshots(
@@ -216,7 +216,7 @@ export class Replicated<Command, Result, View> extends HostedMember {
     checkArgument(CALL_OPTIONS, options, 'options');
     const { appliedIndex, snapshotIndex } = this.#host.status();
     if (snapshotIndex === undefined) {
-      const message = 'Members that run PBFT save their state together, and not on demand. Use backup for a copy.';
+      const message = 'PBFT members take coordinated checkpoints, not on-demand snapshots. Use backup() instead.';
       throw new OperationError('NeedsRaft', 'notApplied', message);
     }
     this.#host.snapshotSoon();

@@ -36,7 +36,7 @@ function machine(factor = 1) {
     const state = { total: 0 };
     return {
       apply: ({ add }: Increment, { version = 0 }: ApplyContext): number => {
-        if (add < 0) throw new RangeError('not negative');
+        if (add < 0) throw new RangeError('must not be negative');
         state.total += add * factor * (version + 1);
         return state.total;
       },
@@ -84,12 +84,12 @@ describe('a command', () => {
     const command = {
       encode: ({ add }: Increment) => Uint8Array.of(add),
       decode: ([add = 0]: Uint8Array) => {
-        if (add > 9) throw new RangeError('no digit');
+        if (add > 9) throw new RangeError('not a digit');
         return { add };
       },
     };
     const counter = await start({ codecs: { command } });
-    await expect(counter.propose({ add: 10 })).rejects.toMatchObject({ code: 'InvalidCommand', message: /no digit/ });
+    await expect(counter.propose({ add: 10 })).rejects.toMatchObject({ code: 'InvalidCommand', message: /not a digit/ });
     expect(await counter.propose({ add: 1 })).toBe(1);
   });
 
@@ -120,17 +120,17 @@ describe('a command', () => {
 
   it('does not stop the members if the user’s check rejects it', async () => {
     const check = ({ add }: Increment): void => {
-      if (add < 0) throw new RangeError('only more');
+      if (add < 0) throw new RangeError('negative increment');
     };
     const { leader, followers } = await startCounters(() => ({ check }));
-    const rejected = { code: 'CommandRefused', outcome: 'notApplied', message: /only more/ };
+    const rejected = { code: 'CommandRefused', outcome: 'notApplied', message: /negative increment/ };
     await expect(leader.propose({ add: -1 })).rejects.toMatchObject(rejected);
     const session = await followers[0].session();
     await expect(session.propose({ add: -1 })).rejects.toMatchObject(rejected);
     expect(await session.propose({ add: 1 })).toBe(1);
   });
 
-  it('a command that makes apply throw is skipped only by members that list it in skipEntries', async () => {
+  it('that makes apply throw is skipped only by members that list it in skipEntries', async () => {
     const directory = temporaryDirectory();
     const storageOptions = (name: string) => ({ dataDirectory: join(directory, name), compareStatesMs: null });
     const { leader, members: first } = await startCounters(storageOptions);
@@ -153,7 +153,7 @@ describe('a command', () => {
 });
 
 describe('values that callers pass or receive', () => {
-  it('commands and query results are copied, so mutating them affects no member', async () => {
+  it('commands and query results are copied, so mutating them does not affect the member', async () => {
     const counter = await start();
     const command = { add: 1 };
     const session = await counter.session();
@@ -278,7 +278,7 @@ describe('members with different code', () => {
 });
 
 describe('a user’s event listener', () => {
-  it('a listener that throws or rejects stops neither the member nor other listeners', async () => {
+  it('that throws or rejects stops neither the member nor other listeners', async () => {
     const counter = await start();
     const warned = once(process, 'warning');
     counter.events.on('applied', () => {

@@ -1,5 +1,5 @@
 /**
- * Finds members whose states have diverged, because they run different state machines or one that is not deterministic.
+ * Finds members whose states have diverged, because they run different code or a nondeterministic state machine.
  * Periodically all members exchange a digest of their state after the same entry:
  *
  * - The leader broadcasts the index of the next entry, and proposes a no-op to ensure that this entry exists.
@@ -68,7 +68,7 @@ export class StateComparison {
   #hasWarned = false;
   #nextRoundAtMs = 0;
 
-  /** If `everyMs` is undefined, states are compared every 5 s, as long as they are small. */
+  /** If `intervalMs` is undefined, states are compared every 5 s, as long as they are small. */
   constructor(host: ComparisonHost, machine: ComparableMachine, everyMs: number | undefined) {
     this.#host = host;
     this.#machine = machine;
@@ -84,7 +84,7 @@ export class StateComparison {
     this.#host.onClose(async () => clearInterval(timer));
   }
 
-  /** Starts a comparison. Only the leader does, and only if something was applied since the last one. */
+  /** Starts a comparison round if this member is the leader and has applied entries since the previous round. */
   #startRound(): void {
     const { role, appliedIndex, lastIndex } = this.#host.status();
     if (role !== 'leader' || appliedIndex <= this.#index || performance.now() < this.#nextRoundAtMs) return;

@@ -25,8 +25,9 @@ export type SnapshotContext = Pick<ApplyContext, 'version'>;
 export interface ReplicatedStateMachine<Command, Result, State, View> {
   apply(command: Command, context: ApplyContext): Result;
   /**
-   * Returns the whole state, from which `restore` creates an equal machine. It is copied before the next command is
-   * executed, so it may consist of the machine's own objects. `context.version` is the version on which the cluster has agreed.
+   * Returns the whole state, from which `restore` creates an equal machine. The returned value is copied before the
+   * next command is executed, so it may reference the machine's own objects. `context.version` is the version on which
+   * the cluster has agreed.
    */
   snapshot(context?: SnapshotContext): State;
   /** Loads a snapshot. It is called on a newly created machine. */
@@ -105,7 +106,7 @@ type JsonPart<T> = T extends string | number | boolean | null
       : T extends readonly unknown[]
         ? { [Key in keyof T]: JsonPart<T[Key]> }
         : T extends object
-          ? // A field that is undefined may disappear, because it reads the same.
+          ? // JSON may drop an undefined field, because a missing field also reads as undefined.
             { [Key in keyof T]: JsonPart<Exclude<T[Key], undefined>> | Extract<T[Key], undefined> }
           : never;
 

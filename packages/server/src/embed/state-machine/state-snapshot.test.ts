@@ -50,7 +50,7 @@ describe('the snapshot of a state machine', () => {
     );
   });
 
-  it('is complete only with its last byte, and rejects further ones', () => {
+  it('is complete only after its last byte, and rejects trailing bytes', () => {
     const { machine, add } = newList();
     add('a');
     const bytes = machine.openSnapshot().rest();

@@ -124,7 +124,10 @@ export class StateStage<Head> implements SnapshotStage {
   /** Number of buffered bytes at which to retry parsing the header. */
   #retryAtBytes = LENGTH_BYTES;
   #state: IncomingState<Head> | null = null;
-  /** The first decoding error. It is deferred, so that a corrupt snapshot is reported by its checksum. */
+  /**
+   * The first decoding error. It is thrown only on install, so that a corrupt snapshot is reported as a checksum
+   * mismatch instead.
+   */
   #failure: Error | null = null;
 
   constructor(parts: SnapshotParts<Head>) {
@@ -170,12 +173,13 @@ export class StateStage<Head> implements SnapshotStage {
     }
   }
 
+  /** Whether the whole snapshot has arrived. */
   get whole(): boolean {
     return this.#state !== null && this.#state.arrivedBytes === this.#state.sizeBytes;
   }
 
   install(): void {
-    assert(this.#state !== null && this.whole, 'a snapshot is installed whole');
+    assert(this.#state !== null && this.whole, 'only a complete snapshot can be installed');
     const { head, decoding, sizeBytes } = this.#state;
     const state = (): unknown => {
       if (this.#failure !== null) throw this.#failure;
@@ -191,7 +195,7 @@ export class StateStage<Head> implements SnapshotStage {
   }
 
   save(): void {
-    throw new Error('Only members in the simulator are saved, and they do not run this state machine.');
+    throw new Error('save() and load() are used only by the simulator, which does not run this state machine.');
   }
 
   load(): void {

@@ -74,7 +74,7 @@ describe('the admission of a peer', () => {
     expect([exchangeFrames(), admission.supportOf(2)]).toEqual([[true, true], 1]);
   });
 
-  it('recognizes the first release by its relay response, and accepts it while the cluster uses its version', () => {
+  it('detects a first-release peer by its relay response, and admits it until the cluster upgrades', () => {
     admission.refusal(hello(), null);
     admission.receives(2, CHANNELS.relay, utf8('{"answers":0,"error":{}}'));
     expect([exchangeFrames(), admission.supportOf(2)]).toEqual([[true, true], 0]);
@@ -99,7 +99,7 @@ describe('the admission of a peer', () => {
     ]);
   });
 
-  it('rejects an earlier version, which never responds, and checks again later', () => {
+  it('rejects a pre-release peer that ignores all probes, and checks it again later', () => {
     admission.refusal(hello(), null);
     for (let round = 0; round < 45; round++, nowMs += 250) expect(exchangeFrames()).toEqual([false, false]);
     expect(warnings[0]).toContain('Run the same version of Polder on every member');
@@ -122,13 +122,13 @@ describe('the admission of a peer', () => {
     expect(exchangeFrames()).toEqual([false, false]);
   });
 
-  it('reports that a new member is too old', async () => {
+  it('rejects a joining member whose version is too old', async () => {
     await expect(links.ask({ host: 'm2', port: 1 }, 1)).resolves.toMatchObject({ member: 2 });
     rules.adopt(1);
     await expect(links.ask({ host: 'm2', port: 1 }, 1)).rejects.toMatchObject({ code: 'VersionMismatch' });
   });
 
-  it('rejects a member of another cluster with the same name, even if that shows only later', () => {
+  it('rejects a member of a same-named cluster, even if the mismatch emerges after the handshake', () => {
     cluster = 7;
     expect(admission.refusal(hello(), createGreeting('store', 1, 8))).toMatchObject({ code: 'WrongCluster' });
     expect(admission.refusal(hello(), createGreeting('store', 1, 7))).toBeNull();
@@ -163,7 +163,7 @@ describe('the admission of a peer', () => {
     expect(exchangeFrames()).toEqual([true, true]);
     admission.refusal({ ...hello(), member: 3 }, createGreeting('store', 1, 7));
     expect(exchangeFrames()).toEqual([false, false]);
-    expect(warnings).toEqual([expect.stringContaining('Member 3 has data of a cluster')]);
+    expect(warnings).toEqual([expect.stringContaining('Member 3 belongs to a cluster')]);
     cluster = 9;
     expect(exchangeFrames()).toEqual([true, true]);
   });

@@ -50,6 +50,7 @@ const GRACE_TIMEOUTS = 3;
 type Transport = Pick<PeerTransport, 'send' | 'listen' | 'reachable' | 'close' | 'ask' | 'setPeers'> & {
   /** Closes the connections to a peer. Connectionless transports omit this method and the next. */
   hangUp?(peer: number): void;
+  /** Whether a live process is connected as this peer. */
   hears?(peer: number): boolean;
 };
 
@@ -78,6 +79,7 @@ type NamedNotice = ReplacementNotice & { readonly name: string };
 interface OwnReplacement {
   /** Whether this member has no id yet, and so must not talk to any peer. */
   readonly isApplicant: boolean;
+  /** The id of the data directory that needs a new member id, or 0 if no replacement is pending. */
   readonly appliesFor: number;
   onNotice(notice: ReplacementNotice): void;
 }
@@ -202,7 +204,7 @@ export class Admission implements RulesPeers {
   }
 
   onAgreed(version: number): void {
-    const consequence = 'programs that do not know it can no longer be members';
+    const consequence = 'programs that do not support that version can no longer be members';
     this.#options.logger.info({ version }, `the cluster has agreed on version ${version} of its rules: ${consequence}`);
   }
 
@@ -244,6 +246,7 @@ export class Admission implements RulesPeers {
     return { about: found.about, appliesFor: greeting.appliesFor ?? 0, isSameVersion };
   }
 
+  /** Encodes this member's greeting. If `requestsReply` is true, the peer responds with its own greeting. */
   greeting(asks = false, notice?: NamedNotice): Uint8Array {
     const writer = new ByteWriter();
     writer.bool(asks);
@@ -264,8 +267,8 @@ export class Admission implements RulesPeers {
   }
 
   /**
-   * Checks a handshake, and returns why the connecting process is rejected, or null. Its earlier greeting is discarded,
-   * because it may have been upgraded.
+   * Checks a handshake, and returns why the connecting process is rejected, or null. The peer's earlier greeting is
+   * discarded, because the peer may have been upgraded.
    */
   refusal({ member, to, joins }: Hello, frame: Uint8Array | null): HandshakeRejection | null {
     const greeting = frame === null ? null : (decodeGreeting(frame) ?? null);
@@ -288,8 +291,8 @@ export class Admission implements RulesPeers {
   }
 
   /**
-   * Returns a temporary rejection while this member is being replaced, or else null. Peers may learn its new id, and
-   * dial it, before it does.
+   * Returns a temporary rejection while this member is being replaced, or else null. Peers may learn the new id and
+   * dial this member before the member itself has learned that id.
    */
   renumbering(): HandshakeRejection | null {
     return (this.#ownReplacement?.appliesFor ?? 0) === 0 ? null : beingReplacedRejection(this.#options.self?.name);
@@ -414,13 +417,13 @@ export class Admission implements RulesPeers {
     const { agreed } = this.#rules;
     if (supportedVersion < agreed) {
       const known = supportedVersion < 0 ? 'the rules of the first release' : `rules up to version ${supportedVersion}`;
-      const why = `Member ${id} executes the log by ${known}, but the cluster has agreed on version ${agreed}`;
+      const why = `Member ${id} supports only ${known}, but the cluster has agreed on version ${agreed}`;
       return { code: 'VersionMismatch', message: `${why}. Start it with the version of Polder that the others run.` };
     }
     const { skips: own = [] } = this.#options;
     const mismatch = [...own, ...skips].find((index) => own.includes(index) !== skips.includes(index));
     if (mismatch !== undefined) {
-      const why = `Only one of member ${id} and this one skips entry ${mismatch}, so their states would differ`;
+      const why = `Member ${id} and this member disagree on skipping entry ${mismatch}, so their states would differ`;
       return { code: 'VersionMismatch', message: `${why}. Start all members with the same skipEntries.` };
     }
     if (state === null || isSameState(state, this.#options.state)) return null;
@@ -457,7 +460,7 @@ function beingReplacedRejection(name = 'That member'): HandshakeRejection {
 }
 
 function notAddedMessage(peer: number): string {
-  const why = `Member ${peer} has data of a cluster that this new member is not in, so this one founds no other cluster`;
+  const why = `Member ${peer} belongs to a cluster that does not include this new member, so this member will not bootstrap a second cluster`;
   const how = 'PBFT cannot add members: create a cluster on empty directories and restore a backup there';
   return `${why}. ${how}. Or start this member without member ${peer} in its list.`;
 }

@@ -83,7 +83,7 @@ export class ClusterMembers {
    * same name and address.
    */
   #isAdded: boolean;
-  /** Instructions for adding this member, once it has found that its cluster exists without it. */
+  /** Instructions for adding this member. Set once the member discovers that the cluster already exists without it. */
   #advice: string | null = null;
 
   constructor(options: ClusterMembersOptions) {
@@ -169,9 +169,9 @@ export class ClusterMembers {
     const { listedMembers, member } = this.#options;
     const cluster = listedMembers.find(({ id }) => id === reporter);
     const [name, reporterName] = [this.nameOf(member), cluster?.name ?? 'another member of its list'];
-    const why = `${name} founds no cluster, because ${reporterName} belongs to one already. It waits to be added.`;
+    const why = `${name} will not bootstrap a cluster, because ${reporterName} already belongs to one. It waits to be added.`;
     const otherwise =
-      'To found a new cluster instead, start all its members with another cluster name and empty data directories.';
+      'To bootstrap a new cluster instead, start all its members with a different cluster name and empty data directories.';
     if (number > member) {
       const how = `Its number ${member} was used before: start it on an empty directory with join and the number ${number}.`;
       return `${why} ${how} ${otherwise}`;
@@ -192,8 +192,8 @@ export class ClusterMembers {
 
   /**
    * Updates the members after each tick, and returns whether the configuration changed (by object identity).
-   * `isFromLog` is true if it comes from the cluster's log rather than from the startup options. Throws `OtherNumber`
-   * if this member has a different id there; the next start then uses that id.
+   * `isFromLog` is true if the configuration comes from the cluster's log rather than from the startup options. Throws
+   * `OtherNumber` if the log gives this member a different id; the next start then uses that id.
    */
   observe(configuration: Configuration, isFromLog = false): boolean {
     const isChanged = this.#applyConfiguration(configuration);
@@ -314,16 +314,16 @@ export class ClusterMembers {
   }
 }
 
-/** Formats the API calls that add a member. `cluster` is the name of a variable that holds a cluster member. */
+/** Formats the API calls that add a member. `variableName` names a variable that holds an existing member. */
 function formatAddCalls({ name, peerHost, peerPort }: NumberedMember, cluster: string): string {
   const joiner = peerPort === 0 ? `{ name: '${name}' }` : `{ peerHost: '${peerHost}', peerPort: ${peerPort} }`;
   return `await ${cluster}.membership.add(${joiner}); await ${cluster}.membership.promote('${name}');`;
 }
 
 /**
- * Returns the options with the member id that the data directory records. It can differ from the list if an operator
- * inserted a member and renumbered the rest. The other listed ids are then wrong too, so the member takes its peers
- * from its log.
+ * Returns the options with the member id that the data directory records. That id can differ from the one in the member
+ * list if an operator inserted a member and renumbered the rest. The other listed ids are then wrong too, so the member
+ * takes its peers from its log.
  */
 export function withRecordedId<Options extends Pick<ResolvedOptions, 'self' | 'members' | 'logger'>>(
   options: Options,

@@ -39,7 +39,7 @@ function helloFrom(member: number, name: string, more: Partial<Hello> = {}): Hel
   return { cluster: 'test', member, directory: 99, to: 1, about: createContext(name, member), joins: true, ...more };
 }
 
-/** Creates member 1 as the leader. `found` is the process that responds at every address, or null if none does. */
+/** Creates member 1 as the leader. `responder` is the process that responds at every address, or null if none does. */
 function createLeader(found: Hello | null, options: Partial<MembershipServiceOptions> = {}) {
   const changes: MembershipChange[] = [];
   const schemes = { clients: 'http', peers: 'http' } as const;
@@ -80,11 +80,11 @@ const add = (port: number): MembershipRequest => ({ type: 'add', host: 'h', port
 
 describe('a leader', () => {
   test.each([
-    ['was not started to join', helloFrom(5, 'e', { joins: false }), 'NotJoining'],
-    ['has the number of a removed member', helloFrom(2, 'b'), 'NotJoining'],
-    ['has the number of a member, and another data directory', helloFrom(3, 'e'), 'NotJoining'],
-    ['has a reserved number, and was not started to join', helloFrom(4, 'd', { joins: false }), 'NotJoining'],
-    ['has a reserved number, and the name of a member', helloFrom(4, 'c'), 'InvalidChange'],
+    ['was not started with join', helloFrom(5, 'e', { joins: false }), 'NotJoining'],
+    ['has the id of a removed member', helloFrom(2, 'b'), 'NotJoining'],
+    ['has the id of a member but a different data directory', helloFrom(3, 'e'), 'NotJoining'],
+    ['has a reserved id but was not started with join', helloFrom(4, 'd', { joins: false }), 'NotJoining'],
+    ['has a reserved id but the name of an existing member', helloFrom(4, 'c'), 'InvalidChange'],
   ])('does not add a process that %s', async (_, found, code) => {
     const { perform, changes } = createLeader(found);
     await expect(perform(add(found.member))).rejects.toMatchObject({ code });
@@ -107,7 +107,7 @@ describe('a leader', () => {
     expect([...running.changes, ...absent.changes]).toEqual([]);
   });
 
-  test('changes nothing while a member may run a release that cannot change members', async () => {
+  test('changes nothing while some member might run a release without membership changes', async () => {
     const stop = new AbortController();
     const mayChange = (): boolean => {
       stop.abort();

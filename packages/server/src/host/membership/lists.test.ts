@@ -56,7 +56,7 @@ const isWaiting = (member: Member): boolean => member.membership.list().length =
 describe.each(['raft', 'paxos'] as const)(
   'a %s cluster whose member list grows before the new members are added',
   (consensus) => {
-    it('keeps its keys and registers, and the new members say how to add them', async () => {
+    it('keeps its keys and registers, and the new members’ errors explain how to add them', async () => {
       const list = await createMemberList(3);
       const alone = await start('a', list.slice(0, 1), { consensus });
       await alone.put('key', 'old');
@@ -69,7 +69,7 @@ describe.each(['raft', 'paxos'] as const)(
       const [a, b, c] = await Promise.all(
         list.map(({ name }) => start(name, list, { consensus, timing: timingFor(name) })),
       );
-      if (a === undefined || b === undefined || c === undefined) throw new Error('all were started');
+      if (a === undefined || b === undefined || c === undefined) throw new Error('expected three members');
       await expect.poll(() => [b, c].map(isWaiting)).toEqual([true, true]);
       expect(await readValue(a, 'key')).toBe('old');
       expect(await readRegister(a)).toBe('old');
@@ -114,7 +114,7 @@ describe.each(['raft', 'paxos'] as const)(
   },
 );
 
-it('PBFT members keep their keys if their list grows, and the new ones bootstrap no second cluster', async () => {
+it('when a PBFT member list grows, data is kept and no second cluster is bootstrapped', async () => {
   const list = await createMemberList(4);
   const pbft = (name: string, names: readonly string[]) => {
     const { signing, consensus } = pbftOptions(name);

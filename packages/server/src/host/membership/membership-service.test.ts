@@ -24,7 +24,7 @@ const REMOVE: MembershipRequest = { type: 'change', changes: [{ type: 'remove', 
 function createLeader(
   outcomes: (Rejection | 'changed' | null)[],
   role: DriverStatus['role'] = 'leader',
-  ask = (): Promise<Hello> => Promise.reject(new Error('nobody is asked')),
+  ask = (): Promise<Hello> => Promise.reject(new Error('unexpected probe')),
   learners: readonly number[] = [],
 ) {
   const requested: (readonly MembershipChange[])[] = [];
@@ -69,7 +69,7 @@ function createLeader(
 
 const shortTimeout = (): AbortSignal => AbortSignal.timeout(60);
 
-describe('a change of the membership at the leader', () => {
+describe('a membership change at the leader', () => {
   it('waits until an earlier change is complete', async () => {
     const { service, asked: requested } = createLeader(['ChangeUnderWay', 'ChangeUnderWay', 'changed']);
     expect(await service.perform(REMOVE, AbortSignal.timeout(5_000))).toBe(3);
@@ -101,7 +101,7 @@ describe('a change of the membership at the leader', () => {
     expect(requested).toHaveLength(1);
   });
 
-  it('ends with Timeout when the time is up, and with Unknown when the member stops; both mean "unknown" (R23)', async () => {
+  it('has an unknown outcome if it times out (Timeout) or the member stops (Unknown) (R23)', async () => {
     const { service } = createLeader([]);
     await expect(service.perform(REMOVE, shortTimeout())).rejects.toMatchObject({ code: 'Timeout' });
     const pending = service.perform(REMOVE, AbortSignal.timeout(5_000));
@@ -131,7 +131,7 @@ describe('a change of the membership at the leader', () => {
     expect([requested, adding.asked]).toEqual([[], []]);
   });
 
-  it('names the id with which to start a new member that is not running', async () => {
+  it('reports which id to use if the new member is not running yet', async () => {
     const nobody = new PolderError('NotReachable', 'h:4: no member of this cluster answers');
     const { service } = createLeader([], 'leader', () => Promise.reject(nobody));
     await expect(service.perform({ type: 'add', host: 'h', port: 4 }, shortTimeout())).rejects.toMatchObject({
@@ -140,7 +140,7 @@ describe('a change of the membership at the leader', () => {
     });
   });
 
-  it('names the leader in its error if a follower cannot forward it', async () => {
+  it('fails with an error naming the leader if a follower cannot forward the request', async () => {
     const { service, asked: requested } = createLeader([], 'follower');
     await expect(service.perform(REMOVE, shortTimeout())).rejects.toThrow('member 2, is not connected');
     await expect(service.perform(REMOVE, shortTimeout(), true)).rejects.toThrow('Only the leader (m2)');

@@ -1,6 +1,6 @@
 /**
- * In these tests a follower is partitioned until the leader has truncated the entries it needs, so it must install a
- * snapshot.
+ * In these tests, a follower stays partitioned until the leader has truncated the entries that the follower needs,
+ * which forces a snapshot installation.
  */
 import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
 import { utf8 } from '@polder/core';
@@ -16,7 +16,7 @@ const SHORT_LOG = {
   snapshotEntries: 5,
   trailingEntries: 1,
   checkpoints: { checkpointUs: 5_000 },
-  // Otherwise the leader keeps its log for a follower that is catching up, which then needs no second snapshot.
+  // Retain no log for a follower that is catching up. Otherwise that follower would never need a second snapshot.
   snapshots: { heldBytes: 0 },
 };
 const PUTS = 40;
@@ -53,7 +53,10 @@ async function setUp() {
   const [lagging, other] = followers;
   await lagging.get('ready');
   const laggingStoreCount = (): number => storeCounts.get(lagging.name) ?? 0;
-  /** Runs `during` in a partition, and returns once the follower has begun to install a snapshot. */
+  /**
+   * Runs `duringPartition` while the follower is partitioned, and returns once the follower has begun to install a
+   * snapshot.
+   */
   const forceSnapshot = async (during = async (): Promise<void> => undefined): Promise<void> => {
     // Retry with more puts, because how soon the leader truncates its log depends on the disk's speed.
     for (let puts = PUTS, hasSnapshot = false; !hasSnapshot; puts *= 2) {

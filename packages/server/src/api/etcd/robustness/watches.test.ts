@@ -79,7 +79,7 @@ test('a stream that is blocked by flow control loses no event of any watch', asy
   expect(seen).toEqual([sequence(2, last), sequence(2, last).filter((revision) => revision % 10 === 2)]);
 });
 
-test('a slow watch gets the deletion at which the store was compacted', async () => {
+test('a slow watch receives a deletion that happened at the compaction revision', async () => {
   const member = await start();
   await member.put('deleted', 'v');
   const stream = await openWatch(member, ALL_KEYS);
@@ -97,7 +97,7 @@ test('a slow watch gets the deletion at which the store was compacted', async ()
   expect(response.events).toMatchObject([{ type: 'DELETE', kv: { mod_revision: String(deletion) } }]);
 });
 
-test('a watch that starts at the compacted revision gets its deletion, also after a restart', async () => {
+test('a watch from the compaction revision receives that revision’s deletion, even after a restart', async () => {
   const dataDirectory = temporaryDirectory();
   const first = await start({ dataDirectory });
   await first.put('key', 'v');

@@ -213,7 +213,7 @@ describe('one client’s flood does not starve another client:', () => {
   const framesPerStream = (make: (stream: number) => Uint8Array[]): Uint8Array[] =>
     Array.from({ length: COUNT }, (_, i) => make(2 * i + 1)).flat();
 
-  /** Each flood of frames, and how the server handles it. The `seen` callback busy-waits on every call. */
+  /** Each flood of frames, and how the server handles it. The `onHandled` callback busy-waits on every call. */
   const FLOODS: Readonly<
     Record<
       string,
@@ -229,12 +229,12 @@ describe('one client’s flood does not starve another client:', () => {
       storm: framesPerStream((stream) => [frame(FrameType.resetStream, 0, stream, uint32(ErrorCode.cancel))]),
       serve: (stream, seen) => stream.read(createReader({ onClose: seen })),
     },
-    'the end of a connection with many requests': {
+    'a disconnect with many open requests': {
       before: framesPerStream((stream) => [headers(stream)]),
       storm: [],
       serve: (stream, seen) => stream.read(createReader({ onClose: seen })),
     },
-    'a window for many answers': {
+    'a window increase that unblocks many responses': {
       before: [settings([4, 0]), ...framesPerStream((stream) => [headers(stream, 5)])],
       storm: [settings([4, GRANTED])],
       serve: (stream, seen) => {
@@ -243,7 +243,7 @@ describe('one client’s flood does not starve another client:', () => {
         stream.write(Buffer.from('answer'));
       },
     },
-    'data that waited for their reader': {
+    'data buffered for a paused reader': {
       before: [headers(1), ...framesPerStream(() => [data(1, new Uint8Array(5_000), 0)])],
       storm: [headers(3, 5)],
       serve: (stream, seen) => {

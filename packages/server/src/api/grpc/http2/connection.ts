@@ -1,6 +1,6 @@
 /**
- * The server side of HTTP/2 (RFC 9113), without priorities and push. It replaces node:http2, which takes 17 µs per
- * call, needs two writes per response, and closes a whole connection because of a single call.
+ * The server side of HTTP/2 (RFC 9113), without priorities or server push. It replaces node:http2, which takes 17 µs
+ * per call, needs two writes per response, and may close a whole connection because of a single call.
  */
 
 import { EventEmitter } from 'node:events';
@@ -36,7 +36,7 @@ const INITIAL_WINDOW_BYTES = 65_535;
 const MAX_HEADER_BLOCK_BYTES = 1024 * 1024;
 /** High-water mark of the send buffer. Above it, streams get backpressure. */
 const HIGH_WATER_BYTES = 256 * 1024;
-/** Up to this size, copying the frames of one tick into one buffer is cheaper than writing each. */
+/** Up to this total size, coalescing a tick's frames into one buffer is cheaper than writing them separately. */
 const MAX_COALESCE_BYTES = 64 * 1024;
 /** Larger DATA payloads are not copied into one buffer with their frame header. */
 const MAX_COPIED_PAYLOAD_BYTES = 4 * 1024;
@@ -197,7 +197,7 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
     if (this.destroyed) return;
     const { type, flags, stream } = head;
     if (this.#pendingHeaders !== null && (type !== FrameType.continuation || stream !== this.#pendingHeaders.stream)) {
-      throw new Http2Error(ErrorCode.protocol, 'the headers of a request are interrupted');
+      throw new Http2Error(ErrorCode.protocol, 'a header block is interrupted by another frame');
     }
     if (!this.#hasSettings && type !== FrameType.settings) {
       throw new Http2Error(ErrorCode.protocol, 'the first frame is not SETTINGS');
@@ -238,8 +238,8 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
     const payload = stripPadding(head, frame);
     this.#receiveWindow -= frame.length;
     if (this.#receiveWindow < 0) throw new Http2Error(ErrorCode.flowControl, 'the connection’s window is exceeded');
-    // Replenish the connection's window immediately. Stream windows provide the backpressure, so an unread stream
-    // blocks no other.
+    // Replenish the connection's window immediately. Stream windows provide the backpressure, so an unread stream does
+    // not block other streams.
     if (this.#receiveWindow < CONNECTION_WINDOW_BYTES / 2) {
       this.sendWindowUpdate(0, CONNECTION_WINDOW_BYTES - this.#receiveWindow);
       this.#receiveWindow = CONNECTION_WINDOW_BYTES;
@@ -346,7 +346,8 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
   }
 
   /**
-   * Calls the stream's `continue` when it may send more. If `hasWindow` is true, only the connection is blocking it.
+   * Calls the stream's `resumeSending` once it may send more. `hasWindow` means that the stream's own window is open,
+   * so only the connection is blocking it.
    */
   waitUntilWritable(stream: ServerStream, hasWindow: boolean): void {
     (hasWindow ? this.#blockedOnConnection : this.#blockedOnStreamWindow).add(stream);
@@ -494,6 +495,6 @@ function encodeSetting(setting: number, value: number): Uint8Array {
 function stripPadding({ flags }: FrameHead, payload: Uint8Array): Uint8Array {
   if ((flags & Flag.padded) === 0) return payload;
   const end = payload.length - (payload[0] ?? 0);
-  if (end < 1) throw new Http2Error(ErrorCode.protocol, 'a frame has more padding than bytes');
+  if (end < 1) throw new Http2Error(ErrorCode.protocol, 'the padding exceeds the frame payload');
   return payload.subarray(1, end);
 }

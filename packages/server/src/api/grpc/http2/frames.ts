@@ -86,7 +86,7 @@ export function checkFrame({ type, stream }: FrameHead, bytes: number): void {
   }
 }
 
-/** Writes a frame's header at `at`. */
+/** Writes a frame header into `target` at `offset`. */
 export function writeFrameHead(target: Buffer, at: number, length: number, { type, flags, stream }: FrameHead): void {
   target[at] = length >> 16;
   target[at + 1] = length >> 8;
@@ -123,8 +123,8 @@ export class FrameSplitter {
   }
 
   /**
-   * Consumes one frame from the chunk, or the available part of it, and returns the offset after it. Throws an
-   * `Http2Error` if the frame is too large, and whatever `onFrame` throws.
+   * Consumes one frame from the chunk, or as much of the frame as is available, and returns the next offset to read.
+   * Throws an `Http2Error` if the frame is too large, and propagates errors from `onFrame`.
    */
   take(chunk: Buffer, at: number): number {
     if (this.#headerBytesRead > 0) return this.#takePart(chunk, at);

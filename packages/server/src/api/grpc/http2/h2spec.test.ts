@@ -12,11 +12,11 @@ import type { ServerStream } from './stream.ts';
 
 /** The h2spec cases that are expected to fail, and why. */
 const EXPECTED_FAILURES: Readonly<Record<string, string>> = {
-  'http2/5.1/11': 'data after a finished request end only their stream, since others may use the connection',
-  'http2/5.1/12': 'likewise headers after a finished request',
-  'http2/5.1.1/2': 'likewise a request with an older number than the one before',
-  'http2/5.3.1/1': 'RFC 9113 has no priorities, so their contents are ignored',
-  'http2/5.3.1/2': 'likewise',
+  'http2/5.1/11': 'DATA on a closed stream resets only that stream, because other streams share the connection',
+  'http2/5.1/12': 'HEADERS on a closed stream resets only that stream',
+  'http2/5.1.1/2': 'a stream id lower than the previous one resets only that stream',
+  'http2/5.3.1/1': 'RFC 9113 deprecates priorities, so they are ignored',
+  'http2/5.3.1/2': 'priorities are ignored',
 };
 
 const OK = encodeHeaders({ ':status': 200 });

@@ -13,7 +13,7 @@ function read(decoder: HeaderDecoder, block: Uint8Array): Record<string, unknown
 
 const hex = (text: string): Buffer => Buffer.from(text.replaceAll(' ', ''), 'hex');
 
-test('reads the examples of RFC 7541 (C.3, C.4), with and without Huffman code', () => {
+test('decodes the examples of RFC 7541 (C.3, C.4), with and without Huffman coding', () => {
   const plain = [
     '8286 8441 0f77 7777 2e65 7861 6d70 6c65 2e63 6f6d',
     '8286 84be 5808 6e6f 2d63 6163 6865',
@@ -34,7 +34,7 @@ test('reads the examples of RFC 7541 (C.3, C.4), with and without Huffman code',
   }
 });
 
-test('reads the headers that it encodes', () => {
+test('headers survive an encode and decode round trip', () => {
   const headers = fc.dictionary(
     fc.stringMatching(/^x-[a-z-]{1,200}$/),
     fc.string({ unit: 'grapheme-ascii', maxLength: 400 }),
@@ -69,9 +69,9 @@ test('an HPACK bomb costs no memory, and later blocks are still decoded', () => 
 
 test.each([
   ['an index beyond the table', '80'],
-  ['a number without end', 'ff ff ff ff ff ff ff ff ff 7f'],
+  ['an overlong integer', 'ff ff ff ff ff ff ff ff ff 7f'],
   ['a string that is longer than the block', '00 05 61'],
-  ['a block that ends in the middle of a number', 'ff'],
+  ['a block that ends in the middle of an integer', 'ff'],
   ['a table that is larger than allowed', '3f e2 1f'],
 ])('rejects %s', (_, block) => {
   expect(() => new HeaderDecoder().decode(hex(block))).toThrow('malformed');

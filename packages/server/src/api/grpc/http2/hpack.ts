@@ -36,7 +36,7 @@ interface Field {
   readonly type: 'pseudo' | 'regular' | 'malformed';
 }
 
-/** The advertised SETTINGS_MAX_HEADER_LIST_SIZE. Each field counts with `FIELD_OVERHEAD_BYTES` extra bytes. */
+/** The advertised SETTINGS_MAX_HEADER_LIST_SIZE. Each field counts as its length plus `FIELD_OVERHEAD_BYTES`. */
 export const MAX_HEADER_LIST_BYTES = 64 * 1024;
 
 /**
@@ -88,7 +88,7 @@ export class HeaderDecoder {
     }
     if (first < 0x20) return this.#readLiteral(4);
     const maxBytes = this.#readInteger(5);
-    if (isAfterField) throw compressionError('the table changes its size between two fields');
+    if (isAfterField) throw compressionError('a table size update follows a field');
     if (maxBytes > TABLE_BYTES) throw compressionError('the table is larger than allowed');
     this.#maxBytes = maxBytes;
     this.#evict();
@@ -140,7 +140,7 @@ export class HeaderDecoder {
 
   #readByte(): number {
     const byte = this.#block[this.#offset++];
-    if (byte === undefined) throw compressionError('it ends too early');
+    if (byte === undefined) throw compressionError('unexpected end of input');
     return byte;
   }
 
@@ -148,7 +148,7 @@ export class HeaderDecoder {
     const isHuffman = ((this.#block[this.#offset] ?? 0) & 0x80) !== 0;
     const length = this.#readInteger(7);
     const bytes = this.#block.subarray(this.#offset, this.#offset + length);
-    if (bytes.length < length) throw compressionError('it ends too early');
+    if (bytes.length < length) throw compressionError('unexpected end of input');
     this.#offset += length;
     return isHuffman ? decodeHuffman(bytes) : Buffer.from(bytes.buffer, bytes.byteOffset, length).toString('latin1');
   }

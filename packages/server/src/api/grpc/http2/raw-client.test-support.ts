@@ -24,7 +24,7 @@ export const settings = (...pairs: [number, number][]): Buffer =>
 export const windowUpdate = (stream: number, bytes: number): Buffer =>
   frame(FrameType.windowUpdate, 0, stream, uint32(bytes));
 
-/** Creates a reader whose other callbacks do nothing. */
+/** Creates a reader from the given callbacks. Omitted callbacks do nothing. */
 export const createReader = (callbacks: Partial<StreamReader>): StreamReader => ({
   onData: () => undefined,
   onEnd: () => undefined,
@@ -66,7 +66,7 @@ export class RawClient {
     for (;;) {
       const at = this.frames.findIndex(isWanted);
       if (at !== -1) return this.frames.splice(0, at + 1)[at] as ReceivedFrame;
-      if (this.socket.closed) throw new Error('the connection was closed without the frame that was expected');
+      if (this.socket.closed) throw new Error('the connection closed before the expected frame arrived');
       await new Promise<void>((resolve) => {
         this.#onChange = resolve;
       });

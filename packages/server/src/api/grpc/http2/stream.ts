@@ -132,7 +132,9 @@ export class ServerStream {
     else this.#deliver();
   }
 
-  /** Delivers the buffered bytes. They can hold thousands of messages, so it yields when its time budget is used up. */
+  /**
+   * Delivers the buffered bytes. The buffer can hold thousands of messages, so delivery yields after each time slice.
+   */
   #deliver(): void {
     // The reader may call `resume` while it handles earlier data.
     if (this.#reader === null || this.#isDelivering) return;

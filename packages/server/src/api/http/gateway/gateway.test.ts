@@ -95,7 +95,7 @@ describe('misbehaving and failing clients of the JSON gateway', () => {
     expect(store.status().revision).toBe(1);
   });
 
-  test('an oversized request is rejected as over gRPC, and the connection stays open', async () => {
+  test('an oversized request gets the same error as over gRPC, and the connection stays open', async () => {
     const value = (bytes: number): string => Buffer.alloc(bytes).toString('base64');
     const large = await post('/v3/kv/put', { key: 'Zg==', value: value(1.6 * 1024 * 1024) });
     expect(await large.json()).toMatchObject({ code: 3, error: 'etcdserver: request is too large' });
@@ -123,7 +123,7 @@ describe('misbehaving and failing clients of the JSON gateway', () => {
     expect(store.status().revision).toBe(1);
   });
 
-  test('an expired deadline gets an error, which a stream sends as its last line', async () => {
+  test('an expired deadline causes an error, which a stream sends as its last line', async () => {
     const headers = { 'grpc-timeout': '50m' };
     const lines = (await (await post('/v3/watch', { create_request: ALL }, headers)).text()).split('\n');
     expect(lines[0]).toContain('"created":true');

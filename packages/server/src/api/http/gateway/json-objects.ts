@@ -8,8 +8,8 @@ const SPACES = [0x20, 0x09, 0x0a, 0x0d];
 /** Bytes that start a value or precede the next one: `{`, `[` and `,`. */
 const VALUE_DELIMITERS = [OPEN, 0x5b, 0x2c];
 /**
- * Maximum number of values in one object. Millions of tiny values would keep the member busy for seconds; useful
- * requests have less than a tenth of this.
+ * Maximum number of values in one object. Millions of tiny values would keep the member busy for seconds. Realistic
+ * requests stay below a tenth of this limit.
  */
 const MAX_VALUES = 50_000;
 

@@ -27,7 +27,7 @@ export interface JsonPieces {
 export function createJsonMessages(path: string): JsonMessages {
   const [, service = '', name = ''] = path.split('/');
   const method = registry.getService(service)?.methods.find((each) => each.name === name);
-  const { input, output } = defined(method, 'what is served has a descriptor');
+  const { input, output } = defined(method, 'every served method must have a descriptor');
   return {
     request: (json) => {
       const value = parseRequest(input, json);

@@ -36,7 +36,7 @@ export class JsonDecoding implements StateDecoding<unknown> {
   readonly #partBytes: number;
   /** The stack of open values. The outermost is an array that receives the result. */
   readonly #openValues: OpenValue[] = [{ value: [], pieces: null, name: '' }];
-  /** Bytes that are not decoded yet. They begin with an element of the last open value. */
+  /** Bytes that are not decoded yet. They begin with an element of the innermost open value. */
   #undecodedBytes: Uint8Array = EMPTY_BYTES;
   /** How far `#undecodedBytes` was scanned for the end of that element, and the bracket depth there. */
   #scanOffset = 0;
@@ -100,7 +100,7 @@ export class JsonDecoding implements StateDecoding<unknown> {
     this.#scanOffset -= count;
   }
 
-  /** Decodes complete elements and adds them to the last open value. */
+  /** Decodes complete elements and adds them to the innermost open value. */
   #add(bytes: Uint8Array): void {
     // A leading comma is left over from an element that was assembled from parts.
     const elements = text(bytes[0] === COMMA ? bytes.subarray(1) : bytes);
@@ -162,7 +162,7 @@ function setField(object: Record<string, unknown>, name: string, value: unknown)
   else Object.defineProperty(object, name, { value, writable: true, enumerable: true, configurable: true });
 }
 
-/** Returns the position of the closing quote, or -1. `at` is the position of the opening quote. */
+/** Returns the position of the closing quote, or -1 if the string is incomplete. */
 function endOfString(bytes: Uint8Array, at: number): number {
   // Most strings are short, so a loop is faster than `indexOf`.
   for (let end = at + 1; end < bytes.length; end++) {

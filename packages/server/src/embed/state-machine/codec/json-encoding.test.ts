@@ -22,7 +22,7 @@ const values = fc.jsonValue({
 });
 
 describe('incremental JSON', () => {
-  it('has the same bytes and values as JSON.stringify and JSON.parse', () => {
+  it('produces the same bytes as JSON.stringify and the same values as JSON.parse', () => {
     fc.assert(
       fc.property(values, sizes, sizes, sizes, (value, partLength, partBytes, pieceBytes) => {
         const expected = JSON.stringify(value);

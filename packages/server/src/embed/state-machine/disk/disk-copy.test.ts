@@ -68,10 +68,10 @@ describe('the receiver of a copy', () => {
 
   test('rejects bytes after the digest', () => {
     const bytes = encode(PIECES);
-    expect(() => new CopyReceiver().write(concatBytes([bytes, Uint8Array.of(0)]))).toThrow(malformed('more than one'));
+    expect(() => new CopyReceiver().write(concatBytes([bytes, Uint8Array.of(0)]))).toThrow(malformed('trailing bytes'));
     const copy = new CopyReceiver();
     copy.write(bytes);
-    expect(() => copy.write(Uint8Array.of(0))).toThrow(malformed('more than one'));
+    expect(() => copy.write(Uint8Array.of(0))).toThrow(malformed('trailing bytes'));
   });
 
   test('makes the state machine’s iteration throw if the copy is aborted', async () => {
@@ -82,6 +82,6 @@ describe('the receiver of a copy', () => {
     const waiting = pieces.next();
     await copy.whenDrained();
     copy.abort();
-    await expect(waiting).rejects.toEqual(malformed('no end'));
+    await expect(waiting).rejects.toEqual(malformed('been truncated'));
   });
 });

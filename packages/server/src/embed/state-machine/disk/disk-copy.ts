@@ -76,7 +76,7 @@ export class CopySource implements SnapshotSource {
   }
 
   rest(): Uint8Array {
-    throw new Error('Only members in the simulator are saved, and they have no state on disk.');
+    throw new Error('rest() is used only by the simulator, whose members have no disk-backed state.');
   }
 
   close(): void {
@@ -115,7 +115,7 @@ export class CopyReceiver implements AsyncIterable<Uint8Array> {
 
   /** Consumes received bytes. Throws `MalformedBytes`. */
   write(bytes: Uint8Array): void {
-    if (this.#isComplete && bytes.length > 0) throw malformedCopyError('more than one copy');
+    if (this.#isComplete && bytes.length > 0) throw malformedCopyError('trailing bytes after its digest');
     this.#parts.push(bytes.slice());
     this.#partsBytes += bytes.length;
     while (!this.#isComplete && this.#partsBytes >= (this.#pieceBytes ?? LENGTH_BYTES)) this.#advance();
@@ -141,7 +141,7 @@ export class CopyReceiver implements AsyncIterable<Uint8Array> {
 
   #finish(digest: Uint8Array): void {
     if (!this.#hash.digest().equals(digest)) throw malformedCopyError('parts of different copies');
-    if (this.#partsBytes > 0) throw malformedCopyError('more than one copy');
+    if (this.#partsBytes > 0) throw malformedCopyError('trailing bytes after its digest');
     this.#isComplete = true;
   }
 
@@ -155,7 +155,7 @@ export class CopyReceiver implements AsyncIterable<Uint8Array> {
 
   /** Ends the iteration. The state machine does not see the end of the copy before this call. */
   end(): void {
-    assert(this.#isComplete, 'a copy ends when it is whole');
+    assert(this.#isComplete, 'end() requires a complete copy');
     this.#isEnded = true;
     this.#notify();
   }
@@ -179,7 +179,7 @@ export class CopyReceiver implements AsyncIterable<Uint8Array> {
   async *[Symbol.asyncIterator](): AsyncGenerator<Uint8Array> {
     for (;;) {
       const piece = this.#pieces.shift();
-      if (this.#isDropped) throw malformedCopyError('no end');
+      if (this.#isDropped) throw malformedCopyError('been truncated');
       if (piece !== undefined) {
         yield piece;
         this.#waitingBytes -= piece.length;
@@ -191,5 +191,5 @@ export class CopyReceiver implements AsyncIterable<Uint8Array> {
 }
 
 function malformedCopyError(what: string): PolderError {
-  return new PolderError('MalformedBytes', `The copy of a state has ${what}. Use another copy.`);
+  return new PolderError('MalformedBytes', `The state copy has ${what}. Use another copy.`);
 }

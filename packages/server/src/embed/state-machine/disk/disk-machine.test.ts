@@ -83,7 +83,7 @@ test('entries count as durable only after a sync has succeeded', async () => {
   expect(machine.durable).toEqual({ index: 1, term: 3 });
 });
 
-test('an abandoned copy fails its restore and is removed, and the old state stays', async () => {
+test('abandoning a copy fails its restore and removes its directory, but keeps the old state', async () => {
   const ended = Promise.withResolvers<unknown>();
   const received: Uint8Array[] = [];
   const restore: UserMachine['restore'] = async (_, copy) => {

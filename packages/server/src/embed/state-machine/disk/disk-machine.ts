@@ -84,6 +84,7 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
   #discardFinished: Promise<unknown> = Promise.resolve();
   /** Runs when the driver settles the current operation as successful, to make its state change visible. */
   #onDone: (() => void) | null = null;
+  /** The last entry that is synced to disk. */
   durable: Position = { index: 0, term: 0 };
   #lastTerm = 0;
   /** Size of the commands that are applied but not committed. */
@@ -96,6 +97,7 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
   #storeName = '';
   /** Tracks the state-machine version, which is needed even while no state is open. */
   #rules: RulesVersion;
+  /** Quarantines the corrupt state. Defined only for a self-checking state machine. */
   readonly setAside?: (token: number) => void;
 
   constructor(options: DiskMachineOptions<Command, Result, View>) {
@@ -130,6 +132,7 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
     return this.#openState;
   }
 
+  /** Name of the current state's directory. */
   get store(): string {
     return this.#storeName;
   }
@@ -244,6 +247,9 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
     });
   }
 
+  /**
+   * Called when the driver has received an operation's outcome. On success, makes the operation's state change visible.
+   */
   settle(outcome: 'done' | 'error'): void {
     const onDone = this.#onDone;
     this.#onDone = null;
@@ -283,7 +289,7 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
   }
 
   get #activeStaging(): Staging<Command, Result, View> {
-    assert(this.#staging !== null, 'a copy is arriving');
+    assert(this.#staging !== null, 'a copy must be in progress');
     return this.#staging;
   }
 
@@ -310,7 +316,7 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
     this.#runOperation(token, async () => {
       await restored;
       const state = await this.#load(name, machine);
-      assert(name.startsWith(`store-${state.committed.index}-`), 'a copy holds the state that its name says');
+      assert(name.startsWith(`store-${state.committed.index}-`), 'the index of a copy must match its name');
       return () => {
         this.#stagedState = state;
         this.#loadingMachine = null;
@@ -334,9 +340,10 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
     this.#stagedState = null;
   }
 
+  /** Replaces the current state with the staged copy. */
   adopt(): void {
     const staged = this.#stagedState;
-    assert(staged !== null && staged.committed.index > this.appliedIndex(), 'a copy never takes the state back');
+    assert(staged !== null && staged.committed.index > this.appliedIndex(), 'a copy must advance the state');
     this.#openState?.machine.close();
     const successor = this.#asSelfChecking(staged.machine);
     if (successor !== undefined) this.#asSelfChecking(this.#openState?.machine)?.onReplaced(successor);
@@ -347,6 +354,7 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
 
   // ── the state machine ─────────────────────────────────────────────────────────────────────────────────────
 
+  /** The state-machine versions: the initial one, the one agreed by the cluster, and the newest one supported. */
   get rules(): Pick<RulesVersion, 'first' | 'agreed' | 'supported'> {
     return this.#rules;
   }

@@ -69,7 +69,6 @@ export async function hostOnDisk<Command, Result, View>(
     createHosted,
     withSnapshots(options, environment),
   );
-  // `isRead` means that the machine's `apply` reads its command argument, so the command must not be undefined.
   const rules = { codec: codecs.command, check: options.check, isRead: true };
   const member = new Replicated<Command, Result, View>(host, {
     encode: (command) => encodeCommand(command, rules),
