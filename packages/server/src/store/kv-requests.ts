@@ -16,12 +16,12 @@ import type {
 export type Bytes = string | Uint8Array;
 
 /**
- * A range of keys: all that begin with `prefix`, or those from `from` up to but not including `to`. Without `to` it has
- * no end.
+ * A range of keys: all that begin with `prefix`, or those from `from` (inclusive) to `to` (exclusive). Without `to`,
+ * the range has no upper bound.
  */
 export type Span = { readonly prefix: Bytes } | { readonly from: Bytes; readonly to?: Bytes };
 
-/** A lease to attach keys to: one that `grantLease` returned, or any other by its id. */
+/** A lease to attach keys to: the result of `grantLease`, or any object with a lease id. */
 export type LeaseReference = Pick<Lease, 'id'>;
 
 /** A relaxed version of an etcd type, which accepts strings for bytes, and lease objects for lease ids. */
@@ -53,7 +53,6 @@ export interface RangeInput {
 }
 
 const ZERO_BYTE = new Uint8Array([0]);
-/** An empty range. */
 const EMPTY_RANGE = { key: new Uint8Array([1]), rangeEnd: new Uint8Array([1]) };
 
 /**

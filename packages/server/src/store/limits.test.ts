@@ -27,7 +27,7 @@ test('limits above etcd’s apply once the cluster has agreed on a version that 
   expect((await member.get('large'))?.value.length).toBe(2_300_000);
 });
 
-test('invalid limits and retentions are rejected by name before anything starts', async () => {
+test('invalid limit and retention options are rejected before startup, naming the option', async () => {
   for (const [options, name] of [
     [{ maxTxnOps: 0 }, 'maxTxnOps'],
     [{ maxTxnOps: '200' }, 'maxTxnOps'],

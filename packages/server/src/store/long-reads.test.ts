@@ -16,7 +16,7 @@ beforeAll(async () => {
 });
 afterAll(() => member.close());
 
-test('a long range has all keys, in memory that belongs to the caller', async () => {
+test('a long range returns all keys, in buffers that the caller owns', async () => {
   const { kvs, count, more } = await member.range(ALL);
   expect([kvs.map(({ key }) => text(key)), count, more]).toEqual([KEYS, KEYS.length, false]);
   for (const { value } of kvs) value.fill(0);
@@ -35,7 +35,7 @@ test('a long range that is aborted between steps has no effect', async () => {
   await expect(reading).rejects.toMatchObject({ code: 'Aborted', outcome: 'notApplied' });
 });
 
-test('a read-only transaction compares all of many keys, including the last', async () => {
+test('a read-only transaction compares every key of a long range, including the last', async () => {
   const span = { key: utf8('k'), rangeEnd: utf8('l') };
   const compare = [{ ...span, target: 'value', result: 'equal', value: utf8('old') }] as const;
   const read = () => member.read({ type: 'txn', compare, success: [], failure: [] }, {});

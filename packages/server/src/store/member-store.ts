@@ -106,8 +106,8 @@ export class MemberStore implements Store {
 
   async propose(request: KvRequest, options: ProposeOptions = {}): Promise<StoreResponse> {
     checkRequest(request, this.limits);
-    // For in-process callers, nothing may be awaited before the request is encoded, because they could then reuse its
-    // bytes.
+    // For in-process callers, do not await before the request is encoded: the caller could reuse its buffers in the
+    // meantime.
     if (this.#client !== null) await this.#authorize(request, options);
     const outgoing = this.#withCaller(request);
     checkNotCorrupt(this.alarms.corruption, outgoing);
@@ -209,10 +209,12 @@ export class MemberStore implements Store {
     return host.whenCurrent(() => host.machine.read(outgoing), options).then(toReading);
   }
 
+  /** A linearizable read barrier: resolves once this member has applied everything committed before the call. */
   async confirm(options: CallOptions): Promise<void> {
     await this.#host.whenCurrent(() => undefined, options);
   }
 
+  /** Returns the error code if the client is not authorized for `request`, or null if it is. */
   refusal(request: OwnRequest): KvErrorCode | null {
     return this.#client === null ? null : this.#client.authorizer.refusal(this.#client.caller, request);
   }

@@ -11,7 +11,7 @@ import { UniqueQueue } from './unique-queue.ts';
 /** Each watch takes about 4 KB of memory. */
 export const MAX_WATCHES = 100_000;
 /**
- * After the warning about too many watches, usage must drop this fraction below the maximum before it is logged again.
+ * The warning about too many watches is logged again only after usage has dropped below the maximum by this fraction.
  */
 const REARM_FREE_FRACTION = 0.1;
 /** Time budget for reads per event loop iteration. */

@@ -42,7 +42,7 @@ it('wrong types are rejected, and the member continues (K17)', async () => {
   expect(text((await member.get('a'))?.value ?? new Uint8Array())).toBe('b');
 });
 
-it('a key is copied, so its caller may change it during a read or a watch', async () => {
+it('keys are copied, so the caller may modify the buffer during a read or a watch', async () => {
   const key = new Uint8Array([0x61]);
   const found = member.get(key);
   key[0] = 0x62;

@@ -33,7 +33,7 @@ async function start(members: readonly MemberAddresses[], { name }: MemberAddres
 function poison(key: string): void {
   const apply = KvStateMachine.prototype.apply;
   vi.spyOn(KvStateMachine.prototype, 'apply').mockImplementation(function (this: KvStateMachine, entry) {
-    if (Buffer.from(entry.command).includes(key)) throw new AssertionError('a mistake');
+    if (Buffer.from(entry.command).includes(key)) throw new AssertionError('an injected bug');
     return apply.call(this, entry);
   });
 }
@@ -60,7 +60,7 @@ async function stopAll(): Promise<void> {
   running = [];
 }
 
-it('a poison entry loses no data: one member can export it, and a fixed version continues (K17)', async () => {
+it('a poison entry loses no data: a lone member exports a snapshot, and a bug fix recovers (K17)', async () => {
   const members = await loopbackMembers(3);
   const startAll = () => Promise.all(members.map((each) => start(members, each)));
   const [first] = await startAll();

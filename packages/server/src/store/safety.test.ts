@@ -18,7 +18,7 @@ async function startTestMember(): Promise<Member> {
 }
 
 describe('an argument', () => {
-  it('an invalid or unknown argument is rejected by name, and nothing is changed', async () => {
+  it('an invalid or unknown argument changes nothing, and the error names it', async () => {
     const member = await startTestMember();
     const { registers } = member;
     const session = await member.session();

@@ -10,7 +10,7 @@ beforeEach(async () => {
 });
 afterEach(() => member.close());
 
-test('a prefix that ends with 0xff has exactly the keys that begin with it', async () => {
+test('a range with a prefix ending in 0xff returns exactly the keys with that prefix', async () => {
   const keys = [[1, 254], [1, 255], [1, 255, 255], [2], [255], [255, 7]];
   for (const key of keys) await member.put(Uint8Array.from(key), '');
   const keysWith = async (...prefix: number[]) =>

@@ -86,8 +86,8 @@ export interface WatchInput {
   /** Ends the watch with `Aborted`. */
   readonly signal?: AbortSignal;
   /**
-   * Called with true when the watch is stalled because its member has had no leader for a few seconds, and with false
-   * when there is one again. If it throws, the watch throws that error.
+   * Called with true when the watch stalls because its member has had no leader for a few seconds, and with false once
+   * a leader is known again. If the callback throws, the watch throws that error.
    */
   readonly onWaiting?: (isWaiting: boolean) => void;
 }

@@ -83,7 +83,7 @@ async function createSession(store: StoreClient, options: CallOptions): Promise<
     const { header, responses } = unwrapResponse(await store.propose(open, attemptOptions), 'txn');
     const [firstResponse] = responses;
     const createRevision = firstResponse?.type === 'range' ? firstResponse.kvs[0]?.createRevision : header.revision;
-    assert(createRevision !== undefined, 'a session that nobody knows yet is not closed');
+    assert(createRevision !== undefined, 'a session cannot be closed before its token is returned');
     return { id: `${name}@${createRevision}`, settled: 0 };
   }, options);
 }
@@ -155,7 +155,7 @@ export class StoreSession implements AsyncDisposable {
   }
 
   #executeOnce(request: TxnRequest, options?: SessionOptions): Promise<OnceResult> {
-    // Copy the request now, because its caller may change the bytes while it waits for earlier operations.
+    // Copy the request now, because the caller may modify its buffers while the request is queued.
     const copy = deepClone(request);
     return this.#sequence.run(
       (sequence, attemptOptions, accepted) => this.#attempt({ sequence, claim: accepted }, copy, attemptOptions),
@@ -231,7 +231,7 @@ function sessionKey(name: string): Uint8Array {
 }
 
 /**
- * Returns the outcome that an earlier attempt recorded, and the holder that made it. The holder is 0 if an older
+ * Returns the outcome that an earlier attempt recorded, and the holder of that attempt. The holder is 0 if an older
  * release wrote the record.
  */
 function readEarlierOutcome(

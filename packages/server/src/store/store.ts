@@ -117,8 +117,8 @@ export interface Alarms {
   /** Raises the alarm, which stops writes in the whole cluster. Clients may name any id, even 0. */
   raise(id: bigint): void;
   /**
-   * Clears an alarm that a client raised. Returns false if there is none. A member that is out of space keeps its alarm
-   * until it has space.
+   * Clears an alarm that a client raised. Returns false if there is none. The alarm of a member that really is out of
+   * space stays raised until space is freed.
    */
   disarm(id: bigint): boolean;
 }

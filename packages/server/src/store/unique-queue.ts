@@ -2,7 +2,8 @@
 export class UniqueQueue<Entry> {
   readonly #entries = new Set<Entry>();
   /**
-   * One long-lived iterator, because a new one would have to skip all deleted slots of the set to find its first entry.
+   * One long-lived iterator, because a new iterator would have to skip all the set's deleted slots to find the first
+   * entry.
    */
   #iterator = this.#entries.values();
 

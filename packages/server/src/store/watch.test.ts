@@ -65,7 +65,7 @@ describe('a watch', () => {
     expect(await pendingEvents).toEqual(['2 key=1', '3 key=2']);
   });
 
-  it('a watch can start at an old revision, and reports the oldest available one after a compaction', async () => {
+  it('a watch can start in the past, and reports the oldest available revision after a compaction', async () => {
     const member = await startTestMember();
     for (const value of ['1', '2', '3']) await member.put('key', value);
     expect(await take(member.watch('key', { fromRevision: 3 }), 2)).toEqual(['3 key=2', '4 key=3']);

@@ -1,6 +1,6 @@
 /**
- * Runs a member in its own process and kills it at a certain point. argv contains the member's options, the point, and
- * how often to pass it before. Only tests run this.
+ * Runs a member in its own process, which kills itself at a crash point. argv holds the member's options, the name of
+ * the crash point, and how many hits of it to skip first. Only tests run this.
  */
 
 import { startMember } from '../embed/member/member.ts';
@@ -9,14 +9,14 @@ import { LmdbStorage, type LmdbStorageOptions, type MemberStorage } from '../sto
 
 const [config = '', point = '', passes = '0'] = process.argv.slice(2);
 let left = Number(passes);
-/** The store has a peer's snapshot. The log's next sync may be the one that names it. */
+/** Whether a new store holds a peer's snapshot. The next log sync may then record the switch to that store. */
 let filled = false;
 
 function pass(name: string): void {
   if (name === point && left-- === 0) process.kill(process.pid, 'SIGKILL');
 }
 
-/** Kills the process before or after any step of a store. */
+/** Creates storage with crash points before and after the operations on a store. */
 function storageOf(options: LmdbStorageOptions): MemberStorage {
   const steps = new Map<number, string>();
   const inner = new LmdbStorage({

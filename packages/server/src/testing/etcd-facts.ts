@@ -3,14 +3,14 @@
  * version.
  */
 export const ETCD_FACTS: Readonly<Record<string, readonly string[]>> = {
-  'a revision before the first': ['watch 0 at 1: created', 'watch 0 at 0: canceled compacted -1'],
+  'a negative start revision': ['watch 0 at 1: created', 'watch 0 at 0: canceled compacted -1'],
   'changes of one key': [
     'watch 0 at 1: created',
     'watch 0 at 2: PUT a=1 (2 2 1)',
     'watch 0 at 3: PUT a=2 (2 3 2)',
     'watch 0 at 4: DELETE a= (0 4 0)',
   ],
-  'what was there before': [
+  'previous values': [
     'watch 0 at 4: created',
     'watch 0 at 5: PUT a=3 (5 5 1)',
     'watch 0 at 6: PUT a=4 (5 6 2) was a=3 (5 5 1)',
@@ -26,13 +26,13 @@ export const ETCD_FACTS: Readonly<Record<string, readonly string[]>> = {
     'watch -1 at 7:',
     'watch 1 at 7: created',
   ],
-  'a client that has nothing more to ask': ['watch 0 at 7: created', 'watch 0 at 8: PUT a=5 (8 8 1)'],
+  'a half-closed stream': ['watch 0 at 7: created', 'watch 0 at 8: PUT a=5 (8 8 1)'],
   'one revision': [
     'watch 0 at 8: created',
     'watch 0 at 9: PUT c=1 (9 9 1), PUT b=1 (9 9 1)',
     'watch 0 at 10: DELETE b= (0 10 0), DELETE c= (0 10 0)',
   ],
-  'the past': [
+  'a past start revision': [
     'watch 0 at 10: created',
     'PUT a=1 (2 2 1)',
     'PUT a=2 (2 3 2) was a=1 (2 2 1)',
@@ -50,14 +50,14 @@ export const ETCD_FACTS: Readonly<Record<string, readonly string[]>> = {
     'DELETE c= (0 10 0) was c=1 (9 9 1)',
     'DELETE d= (0 10 0) was d=1 (9 9 1)',
   ],
-  'the future': ['watch 0 at 10: created', 'watch 0 at 13: PUT a=13 (11 13 3)'],
+  'a future start revision': ['watch 0 at 10: created', 'watch 0 at 13: PUT a=13 (11 13 3)'],
   filters: [
     'watch 0 at 13: created',
     'watch 1 at 13: created',
     'watch 1 at 14: PUT f=1 (14 14 1)',
     'watch 0 at 15: DELETE f= (0 15 0)',
   ],
-  'no key, no end, no range': [
+  'empty key, unbounded range, empty range': [
     'watch 0 at 15: created',
     'watch 1 at 15: created',
     'watch 1 at 16: PUT g=1 (16 16 1)',

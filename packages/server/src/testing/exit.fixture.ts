@@ -6,7 +6,7 @@ const [dataDirectory = ''] = process.argv.slice(2);
 const filesBefore = openFiles();
 
 const members = [1, 2, 3].map((id) => ({ name: `m${id}`, id, peerPort: 0, clientPort: 0 }));
-// The peers do not run, so the member keeps trying to connect.
+// The peers are not running, so the member keeps trying to connect.
 const lonely = await startMember({ name: 'm1', members, dataDirectory });
 const lost = lonely.put('key', 'value', { timeoutMs: 60_000, signal: new AbortController().signal });
 const outcome = lost.catch((error: { readonly outcome?: string }) => error.outcome);
@@ -16,21 +16,21 @@ const alone = await startMember({ members: [{ name: 'alone', id: 1, clientPort: 
 await (await alone.session()).put('key', 'value');
 await alone.close();
 
-// Closed handles disappear only in the next turn of the event loop.
+// Closed handles disappear only in the next iteration of the event loop.
 await new Promise((resolve) => setImmediate(resolve));
 const held = process.getActiveResourcesInfo().filter((each) => !each.startsWith('Pipe'));
 console.log(
   JSON.stringify({ outcome: await outcome, held, files: openFiles().filter((file) => !filesBefore.includes(file)) }),
 );
 
-/** Lists open files by number, if the system supports it. */
+/** Lists the open file descriptors and their paths (Linux only). */
 function openFiles(): string[] {
   if (process.platform !== 'linux') return [];
   return readdirSync('/proc/self/fd').flatMap((number) => {
     try {
       return `${number}: ${readlinkSync(`/proc/self/fd/${number}`)}`;
     } catch {
-      return []; // that of this look itself
+      return []; // The descriptor that `readdirSync` used, now closed.
     }
   });
 }

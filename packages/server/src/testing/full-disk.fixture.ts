@@ -1,6 +1,6 @@
 /**
- * Runs a member on its own disk (argv) and fills that disk as fast as possible. It prints as JSON lines what a user
- * sees. Only tests run this.
+ * Runs a member on a dedicated disk (argv) and fills that disk as fast as possible. Prints the behaviour that a user
+ * would observe, as JSON lines. Only tests run this.
  */
 import { randomBytes } from 'node:crypto';
 import { rm, statfs, writeFile } from 'node:fs/promises';
@@ -10,7 +10,7 @@ import { type Member, startMember } from '../embed/member/member.ts';
 import { LmdbStorage } from '../storage/lmdb-storage.ts';
 
 const [disk = ''] = process.argv.slice(2);
-/** A file of "another program", which is removed later. */
+/** Stands in for another program's file. It is removed later to free space. */
 const OTHERS = join(disk, 'others');
 const OTHERS_BYTES = 24 * 1024 * 1024;
 const VALUE_BYTES = 100_000;
@@ -49,7 +49,7 @@ async function missing(member: Member): Promise<string[]> {
 }
 
 await writeFile(OTHERS, new Uint8Array(OTHERS_BYTES));
-// On a busy machine an answer may take long.
+// On a busy machine, responses may be slow.
 const options = { dataDirectory: join(disk, 'member'), timing: { proposalTimeoutUs: 30_000_000 } };
 const member = await startMember(options);
 
@@ -65,7 +65,7 @@ do {
   for (const endMs = performance.now() + 1_200; performance.now() < endMs; most = Math.max(most, await freeBytes())) {
     await new Promise((resolve) => setTimeout(resolve, 20));
   }
-  // Until the disk is checked again, a put may be refused although there is space.
+  // Until the disk is checked again, a put may be rejected although there is space.
 } while ((await put(member, `key ${next++}`)) === 'done');
 tell('filling it', [...outcomes].sort());
 tell('room for the log', most > LOG_BYTES);

@@ -12,7 +12,7 @@ const REQUESTS: readonly (readonly [path: string, request: object | string, line
   ['/v3/kv/put', { key: base64('foo'), value: base64('bar') }],
   ['/v3/kv/put', { key: base64('foo'), value: base64('<&>'), prev_kv: true }],
   ['/v3/kv/range', { key: base64('foo') }],
-  ['/v3beta/kv/range', { key: base64('foo'), countOnly: true, 'of a later version': { key: 1 } }],
+  ['/v3beta/kv/range', { key: base64('foo'), countOnly: true, 'an unknown field': { key: 1 } }],
   ['/v3/kv/range', { key: 'AA==', range_end: 'AA==', limit: '1', sort_order: 'DESCEND', sort_target: 3 }],
   ['/v3/kv/range', `{"key":"${base64('foo')}"} and more`],
   ['/v3/kv/range', { key: base64('foo'), revision: 99 }],

@@ -55,7 +55,7 @@ export class MemoryStore implements Store {
       origin: { member: 1, boot: 1, sequence: this.#index, acknowledgedThrough: this.#index - 1 },
       command: encodeKvRequest(request),
     });
-    if (result === null) throw new Error('the session table refused a fresh proposal');
+    if (result === null) throw new Error('the session table rejected a new proposal');
     this.#events.emit('applied', { index: this.#index, revision: this.machine.revision() });
     return { term: 7, index: this.#index, result };
   }

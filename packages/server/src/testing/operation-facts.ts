@@ -14,7 +14,7 @@ const UNKNOWN_ID = 5n;
 const LEASE_ID = 7n;
 const MAX_TTL = 9_000_000_000n;
 
-/** Sends a request and records its response. `what` labels the recorded line. */
+/** Sends a request and records its response under `label`. */
 type Probe = <Request extends object>(
   what: string,
   path: string,

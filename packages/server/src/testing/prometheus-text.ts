@@ -28,7 +28,7 @@ export function parsePrometheus(text: string): ReadonlyMap<string, Metric> {
       const [, sample = '', labels = '', value = ''] = match;
       const suffixes = current.metric.type === 'histogram' ? ['_bucket', '_sum', '_count'] : [''];
       if (!suffixes.some((suffix) => sample === `${current?.name}${suffix}`)) {
-        throw new Error(`${sample} stands under ${current.name}`);
+        throw new Error(`${sample} is listed under metric ${current.name}`);
       }
       if (Number.isNaN(Number(value.replace('+Inf', 'Infinity')))) throw new Error(`not a value: ${line}`);
       current.metric.samples.push({ name: sample, labels: parseLabels(labels), value: Number(value) });

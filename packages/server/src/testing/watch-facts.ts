@@ -68,11 +68,11 @@ const IDS: readonly Step[] = [
 ];
 
 const SCENARIOS: Readonly<Record<string, readonly Step[]>> = {
-  'a revision before the first': [create('a', { start_revision: -5 }), noop],
+  'a negative start revision': [create('a', { start_revision: -5 }), noop],
   'changes of one key': [create('a'), put('a', '1'), put('a', '2'), remove('a')],
-  'what was there before': [create('a', { prev_kv: true }), put('a', '3'), put('a', '4'), remove('a')],
+  'previous values': [create('a', { prev_kv: true }), put('a', '3'), put('a', '4'), remove('a')],
   ids: IDS,
-  'a client that has nothing more to ask': [
+  'a half-closed stream': [
     create('a'),
     (stream, store) => {
       stream.end();
@@ -84,19 +84,19 @@ const SCENARIOS: Readonly<Record<string, readonly Step[]>> = {
     (_, store) => store.putAll(['c', 'a', 'd', 'b'], '1'),
     remove('a', 'z'),
   ],
-  'the past': [
+  'a past start revision': [
     create('a', { range_end: ALL, start_revision: 2, prev_kv: true }),
     // The server may split the events over any number of responses.
     (stream) => stream.events(15),
   ],
-  'the future': [
+  'a future start revision': [
     create('a', { start_revision: 13 }),
     async (_, store) => {
       for (const value of ['11', '12', '13']) await store.put('a', value);
     },
   ],
   filters: [create('f', { filters: ['NOPUT'] }), create('f', { filters: ['NODELETE'] }), put('f', '1'), remove('f')],
-  'no key, no end, no range': [
+  'empty key, unbounded range, empty range': [
     create(''),
     create('', { range_end: ALL }),
     put('g', '1'),

@@ -55,7 +55,7 @@ test('the handshake timeout closes a connection with a partial hello, but not an
 
 test.each([
   ['a second hello', 'accepted', CHANNELS.hello],
-  ['a frame against the direction of the connection', 'dialled', 3],
+  ['a frame sent in the wrong direction', 'dialled', 3],
 ] as const)('%s closes the connection, and nothing more is delivered', (_, side, channel) => {
   const { socket, counters, frames, receive } = createConnection(side);
   receive(HELLO, wrapFrame(channel, Uint8Array.of(1)), wrapFrame(3, Uint8Array.of(2)));

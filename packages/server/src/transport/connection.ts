@@ -1,7 +1,7 @@
 /**
  * One TCP connection between two members, on either side. Its states:
  *
- * preamble ──► hello ──► open ──► closed; it can close in each of them.
+ * preamble ──► hello ──► open ──► closed; it can close from any state.
  */
 import type { Socket } from 'node:net';
 import { whyNotTrusted } from '@polder/client/grpc/reasons';
@@ -47,7 +47,7 @@ export interface ConnectionOptions {
   readonly onFrame: (hello: Hello, channel: number, payload: Uint8Array) => void;
   /** Called when the other side rejects the handshake. */
   readonly onRejected?: (rejection: HandshakeRejection) => void;
-  /** Called once, whatever ended the connection. `opened` says whether the handshake had succeeded. */
+  /** Called once, whatever ended the connection. `wasOpen` says whether the handshake had succeeded. */
   readonly onClose: (opened: boolean) => void;
 }
 
@@ -138,7 +138,7 @@ export class Connection {
       const version = preambleVersion(this.#preamble);
       if (version === null) {
         const speaksTls = this.#preamble[0] === TLS_HANDSHAKE;
-        const hint = speaksTls ? '; it uses TLS and this member does not, but all members must use the same' : '';
+        const hint = speaksTls ? '; it uses TLS and this member does not, but all members must have the same TLS setting' : '';
         return this.#abort('garbage', `the other side does not speak the peer protocol${hint}`);
       }
       const rejection = checkVersion(version);
@@ -204,7 +204,7 @@ export class Connection {
     onOpen(hello);
   }
 
-  /** Rejects the handshake and closes the connection. If the other side opened it, that side is sent the reason. */
+  /** Rejects the handshake and closes the connection. On an inbound connection, the peer is first sent the reason. */
   #reject(rejection: HandshakeRejection): void {
     const { counters, logger, dialled, socket } = this.#options;
     counters[rejection.code]++;

@@ -13,7 +13,7 @@ export interface TransportCounters {
   connectionsMade: number;
   connectionsLost: number;
   connectionsFailed: number;
-  /** Connections that do not speak Polder's protocol. */
+  /** Connections closed because the peer does not speak Polder's protocol. */
   garbage: number;
   /** Connections closed because a frame exceeded the size limit. */
   oversize: number;

@@ -20,7 +20,7 @@ async function startTransport(member: number, greeting: string | null) {
     greeting: () => utf8(greeting ?? ''),
     refusal: (_: unknown, frame: Uint8Array | null) => {
       received.push(frame === null ? 'no greeting' : text(frame));
-      return received.at(-1) === 'no' ? ({ code: 'VersionMismatch', message: 'not like this' } as const) : null;
+      return received.at(-1) === 'no' ? ({ code: 'VersionMismatch', message: 'bad greeting' } as const) : null;
     },
   };
   const transport = new PeerTransport({
@@ -55,11 +55,11 @@ it('a member that is rejected because of its admission frame learns the reason',
   two.transport.setPeers([peerAddress(1, one)]);
   await waitUntil(() => two.transport.counters.refusedByPeer > 0);
   expect(one.received).toEqual(['no']);
-  expect(one.warnings).toEqual(['peer rejected: not like this']);
-  expect(two.warnings).toEqual(['rejected by member 1: not like this']);
+  expect(one.warnings).toEqual(['peer rejected: bad greeting']);
+  expect(two.warnings).toEqual(['rejected by member 1: bad greeting']);
 });
 
-it('members of the first release and later ones understand each other', async () => {
+it('members of the first release interoperate with those of later releases', async () => {
   const [older, newer] = [await startTransport(1, null), await startTransport(2, 'yes')];
   newer.transport.setPeers([peerAddress(1, older)]);
   await waitUntil(() => newer.transport.reachable().length === 1);

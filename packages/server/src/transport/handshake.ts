@@ -114,7 +114,7 @@ export function decodeRejection(payload: Uint8Array): HandshakeRejection {
 
 /** Returns the version in a preamble, or null if the bytes are not from Polder. */
 export function preambleVersion(preamble: Uint8Array): number | null {
-  assert(preamble.length === PREAMBLE_BYTES, 'a preamble has its size');
+  assert(preamble.length === PREAMBLE_BYTES, 'a preamble is exactly PREAMBLE_BYTES long');
   for (let i = 0; i < MAGIC.length; i++) {
     if (preamble[i] !== MAGIC[i]) return null;
   }

@@ -223,7 +223,7 @@ test('a frame with a wrong checksum ends the connection, and later frames are ig
   expect(one.receivedStrings()).toEqual(['good']);
 });
 
-test('a restarted peer is connected again', async () => {
+test('a restarted peer is reconnected', async () => {
   const { one, two } = await connectPair();
   const port = two.transport.port;
   await two.transport.close();
@@ -280,7 +280,7 @@ test('a lossy link drops the configured fraction of frames, and a slow one delay
   expect(Number(process.hrtime.bigint() - before) / 1e6).toBeGreaterThanOrEqual(19);
 });
 
-test('a peer that does not read uses limited memory: further frames are dropped and counted', async () => {
+test('the send queue for a slow peer is bounded: further frames are dropped and counted', async () => {
   const { one } = await connectPair({ maxQueueBytes: 1000 });
   for (let i = 0; i < 5; i++) one.transport.send(2, new Uint8Array(400));
   expect(one.transport.counters.framesSent).toBe(2);
@@ -372,7 +372,7 @@ test('an unknown member of the same cluster is accepted, and is reachable at its
   lagging.transport.send(7, utf8('I lag behind'));
   await newer.waitUntil(() => newer.received.length === 1);
   expect(newer.receivedStrings()).toEqual(['I lag behind']);
-  expect(lagging.transport.reachable(), 'who is not known here counts for nothing').toEqual([]);
+  expect(lagging.transport.reachable(), 'an unconfigured member does not count as reachable').toEqual([]);
 });
 
 test('a member that becomes known after connecting keeps its connections', async () => {
@@ -424,7 +424,7 @@ test('a process responds to a probe with its id, directory and addresses', async
     joins: false,
     about: { name: 'm2', peerPort: two.transport.port, clientPort: 2 },
   });
-  two.transport.send(1, utf8('a question disturbs no connection'));
+  two.transport.send(1, utf8('still connected after the probe'));
   await one.waitUntil(() => one.received.length === 1);
   expect(one.transport.counters.connectionsLost + two.transport.counters.connectionsLost).toBe(0);
 });

@@ -108,7 +108,7 @@ export class PeerTransport implements Network {
   #state: 'new' | 'listening' | 'closed' = 'new';
 
   constructor(options: PeerTransportOptions) {
-    assert(utf8(options.cluster).length <= MAX_CLUSTER_BYTES, 'the cluster id is short');
+    assert(utf8(options.cluster).length <= MAX_CLUSTER_BYTES, 'the cluster id is within the size limit');
     this.#options = options;
     this.#counters = newCounters();
     this.#warnings = new RateLimitedLogger(options.logger);
@@ -128,7 +128,7 @@ export class PeerTransport implements Network {
   /** The port on which the transport listens. */
   get port(): number {
     const address = this.#server.address();
-    assert(address !== null && typeof address === 'object', 'the transport listens');
+    assert(address !== null && typeof address === 'object', 'the transport is listening');
     return address.port;
   }
 
@@ -249,7 +249,7 @@ export class PeerTransport implements Network {
    * Sends a frame, or drops and counts it if the peer is disconnected or too slow. The protocols retransmit as needed.
    */
   send(to: number, frame: Uint8Array, channel: number = CHANNELS.replica): void {
-    assert(channel >= 0 && channel < CHANNELS.keepAlive, 'the channel is free to use');
+    assert(channel >= 0 && channel < CHANNELS.keepAlive, 'the channel is not reserved');
     assert(frame.length < MAX_FRAME_BYTES, 'the frame is within the limit');
     const peer = this.#peers.get(to);
     if (peer === undefined) {
@@ -295,7 +295,7 @@ export class PeerTransport implements Network {
 
   /** Injects a fault into one link, or removes it. */
   setLink(to: number, direction: LinkDirection, fault: LinkFault): void {
-    const peer = this.#requirePeer(to, 'links lead to peers');
+    const peer = this.#requirePeer(to, 'a link fault targets a known peer');
     if (direction !== 'out') peer.inbound.set(fault);
     if (direction !== 'in') peer.outbound.set(fault);
     this.#options.logger.info({ peer: to, direction, fault }, 'link fault set');
@@ -380,8 +380,8 @@ export class PeerTransport implements Network {
       const guests = [...this.#peers.values()].filter(({ isConfigured }) => !isConfigured).length;
       return guests < MAX_GUESTS ? null : wrongMember('Too many unknown members are connected.');
     }
-    // A member with the wrong data directory is accepted, so that the replica can tell it so. But it must not displace
-    // the connection from the process with the right directory.
+    // Accept a member with the wrong data directory, so that the replica can report the mismatch to it. But such a
+    // member must not displace the connection from the process with the right directory.
     const directory = this.#options.directoryOf?.(member) ?? 0;
     const displaces = directory !== 0 && hello.directory !== directory && peer.incoming?.isOpen === true;
     return displaces ? wrongDirectoryRejection(hello, directory) : null;

@@ -11,7 +11,7 @@ const MIN_BACKOFF_MS = 50;
 const MAX_BACKOFF_MS = 1_000;
 /**
  * TCP connect timeout. The kernel retransmits a lost SYN only after 1, 3 and 7 s, so a healed network would go
- * unnoticed for seconds. A new attempt sends one immediately.
+ * unnoticed for seconds. A new attempt sends a SYN immediately.
  */
 const CONNECT_TIMEOUT_MS = 1_000;
 
@@ -38,7 +38,7 @@ export interface PeerOptions {
   readonly keepAliveMs?: number;
 }
 
-/** The connections to and from one peer. It reconnects with exponential backoff until it is closed. */
+/** The connections to and from one peer. Reconnects with exponential backoff until closed. */
 export class Peer {
   readonly id: number;
   readonly inbound: FaultyLink;

@@ -73,7 +73,7 @@ test('members with certificates from their CA are connected', async () => {
   two.send(1, utf8('from two'));
   await expect.poll(() => frames.toSorted()).toEqual(['1 from one', '2 from two']);
   const before = one.counters.bytesReceived;
-  await expect.poll(() => one.counters.bytesReceived, { message: 'signs of life' }).toBeGreaterThan(before + 200);
+  await expect.poll(() => one.counters.bytesReceived, { message: 'keep-alives arrive' }).toBeGreaterThan(before + 200);
   expect(one.counters.connectionsLost).toBe(0);
   expect(warnings).toEqual([]);
 });
@@ -101,7 +101,7 @@ test('a process without a certificate from the CA is ignored, whatever it sends'
   expect(one.counters.bytesReceived).toBe(0);
 });
 
-test('a member cannot pretend to be another one, because its certificate is for another host', async () => {
+test('a member cannot impersonate a peer, because its certificate is for a different host', async () => {
   const one = await startTransport(1, await authority.issue('m1'));
   const three = await startTransport(3, await authority.issue('m3'));
   // The impostor claims to be member 2, but its certificate is not valid for localhost, where member 1 expects member
@@ -146,7 +146,7 @@ test('a member whose certificate lacks the allowed name can neither connect nor 
   }
 });
 
-test('the log explains when only one member uses TLS, or when one is not trusted', async () => {
+test('the log explains a TLS mismatch between members, and an untrusted certificate', async () => {
   const one = await startTransport(1, await authority.issue('m1'));
   const plain = await startTransport(2, null);
   one.setPeers([peerAddress(2, plain)]);
@@ -156,5 +156,5 @@ test('the log explains when only one member uses TLS, or when one is not trusted
   await expect.poll(() => warnings.join('\n')).toContain('no connection to member 3: its certificate has expired');
   const refused = one.ask({ host: '127.0.0.1', port: old.port }, 5_000);
   await expect(refused).rejects.toMatchObject({ code: 'NotReachable', message: expect.stringContaining('expired') });
-  expect(old.counters.bytesReceived, 'nothing is said to whom one does not trust').toBe(0);
+  expect(old.counters.bytesReceived, 'nothing is sent to an untrusted peer').toBe(0);
 });

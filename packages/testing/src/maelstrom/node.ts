@@ -45,7 +45,7 @@ export type NodeProgram = (node: Node) => unknown;
 /** The operations that differ between a simulated node and a real process. */
 export interface NodePlatform extends Pick<Node, 'nowMs' | 'wallMs' | 'draw' | 'save' | 'stored' | 'expose'> {
   send(src: string, dest: string, body: Body): void;
-  /** Calls `expired` after this time. Returns a function that cancels the timer. */
+  /** Calls `onExpired` after `afterMs`. Returns a function that cancels the timer. */
   setTimer(afterMs: number, expired: () => void): () => void;
   /** Called when a handler throws something other than an `RpcError`. */
   failed(type: string, error: unknown): void;

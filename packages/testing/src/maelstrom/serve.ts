@@ -30,6 +30,6 @@ export function serve(program: NodeProgram, { main, filename }: ImportMeta): voi
     const { src, body } = JSON.parse(line);
     node.receive(src, body);
   });
-  // The process that started this node is gone. A timer must not keep it alive.
+  // Exit when stdin closes: the parent process is gone, and pending timers must not keep this node alive.
   lines.on('close', () => process.exit());
 }

@@ -104,10 +104,10 @@ export class IntegrityMonitor {
     );
     out.gauge(
       'polder_corrupt_alarms',
-      'Members with the alarm CORRUPT, as this member knows them.',
+      'Members with a CORRUPT alarm, as seen by this member.',
       this.#alarms.list().length,
     );
-    out.gauge('polder_corrupt_cluster', '1 if the alarm CORRUPT stops the writes of the cluster.', Number(stopsWrites));
+    out.gauge('polder_corrupt_cluster', '1 if a CORRUPT alarm is blocking writes to the cluster.', Number(stopsWrites));
   }
 
   /** The store on disk, or null if the data is in memory. */
@@ -117,8 +117,8 @@ export class IntegrityMonitor {
   }
 
   /**
-   * Whether hashes can be compared. They cannot while the cluster may have older releases, which do not respond. PBFT
-   * also disables this: its checkpoints already compare digests, and a Byzantine member could fake a mismatch.
+   * Whether hashes can be compared. False while some members may run older releases, which ignore hash requests. Also
+   * false under PBFT: its checkpoints already compare digests, and a Byzantine member could fake a mismatch.
    */
   get #mayCompare(): boolean {
     const host = this.#host;
@@ -231,7 +231,7 @@ export class IntegrityMonitor {
   }
 
   /**
-   * Logs the verdict, and raises the alarm after two mismatches with no agreement in between. One is not enough,
+   * Logs the verdict, and raises the alarm after two mismatches with no agreement in between. A single mismatch is not enough,
    * because the alarm stops all writes.
    */
   #onVerdict(verdict: HashVerdict, { revision, compacted, hashes }: CollectedHashes): void {

@@ -49,7 +49,7 @@ test('a keep-alive without a response is retried at the new leader, and the late
   expect(await renewed).toBe(0);
 });
 
-test('malformed frames and requests of later releases are ignored', async () => {
+test('malformed frames and request types from newer releases are ignored', async () => {
   const { keeper, sent, deliver, respond } = createFollower();
   const renewed = keeper.keepAlive(7n, LONG_TIMEOUT);
   deliver(new Uint8Array(0));

@@ -7,8 +7,8 @@ import type { LeaseKeeper } from './lease-keeper.ts';
 const CLOSE_TIMEOUT_MS = 60_000;
 
 /**
- * A lease that is renewed until its holder closes it or dies. Its keys exist as long as it does. Created by
- * `member.grantLease`.
+ * A lease that is renewed until its holder closes it or crashes. Attached keys are deleted when the lease ends. Created
+ * by `member.grantLease`.
  */
 export class HeldLease implements AsyncDisposable {
   readonly id: LeaseId;

@@ -43,7 +43,7 @@ class SlowLeader {
   }
 }
 
-it('a new lease has its whole TTL left, even if its leader applies it last', async () => {
+it('a new lease has its full TTL left, even if the leader is last to apply the grant', async () => {
   const leader = new SlowLeader();
   leader.commitWithoutApplying({ type: 'leaseGrant', id: 7n, ttlSeconds: 60 });
   expect(await leader.keeper.remainingSeconds(7n)).toBe(60);

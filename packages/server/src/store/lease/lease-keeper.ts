@@ -1,5 +1,5 @@
 /**
- * Renews leases and reports their remaining TTL. Only the leader tracks that, so other members forward the requests.
+ * Renews leases and reports their remaining TTL. Only the leader tracks expiry, so other members forward the requests.
  */
 import { randomBytes, randomInt } from 'node:crypto';
 import { performance } from 'node:perf_hooks';
@@ -100,14 +100,14 @@ export class LeaseKeeper {
   // ── at the leader ───────────────────────────────────────────────────────────────────────────────────────────
 
   async #serve(requestType: LeaseRequestType, id: LeaseId, timeoutMs: number): Promise<number | null> {
-    // A linearizable read succeeds only at the current leader, after it has applied all leases granted before.
+    // A linearizable read succeeds only at the current leader, after it has applied all earlier grants.
     const found = await this.#host.read({ type: 'leaseGet', id }, { timeoutMs }).catch(ignoreReadError);
     if (found === null || !this.#lessor.leads) return null;
     if (found.value.type === 'error') return 0;
     if (requestType === 'remaining') return Math.floor(this.#lessor.remainingUs(this.#host.nowUs(), id) / 1_000_000);
     const { response } = found.value;
-    // An expired lease is about to be revoked. Make the caller retry until it is, so that a client that learns of the
-    // expiry no longer finds any of its keys.
+    // An expired lease is about to be revoked. Make the caller retry until the revocation is applied, so that a client
+    // that learns of the expiry no longer finds any of the lease's keys.
     if (response.type !== 'leaseGet' || !this.#lessor.renew(this.#host.nowUs(), id)) return null;
     return response.lease.ttlSeconds;
   }

@@ -90,7 +90,7 @@ export class Certificates {
       throw invalidCertificate('allowedHostname needs a trustedCaFile: without one, no certificates are requested');
     }
     if (files.allowedHostname !== undefined && this.#files.allowedCn !== undefined) {
-      throw invalidCertificate('allowedCn and allowedHostname exclude each other: use one of them');
+      throw invalidCertificate('allowedCn and allowedHostname are mutually exclusive: use one of them');
     }
     this.logger = logger;
     this.#current = readCredentials(files);
@@ -164,7 +164,9 @@ export class Certificates {
     this.#warnOfExpiry();
   }
 
-  /** Warns if the certificate has expired. As in etcd, it is still used, and the peers that reject it report why. */
+  /**
+   * Warns if the certificate has expired. As in etcd, the certificate stays in use, and peers log why they reject it.
+   */
   #warnOfExpiry(): void {
     const { validTo } = new X509Certificate(this.#current.cert);
     if (Date.parse(validTo) > Date.now()) return;
@@ -217,7 +219,7 @@ function parseOrThrow<T>(path: string, what: string, parse: () => T): T {
     return parse();
   } catch (cause) {
     const reason = cause instanceof Error ? cause.message : String(cause);
-    throw invalidCertificate(`${path} does not hold ${what} in PEM (${reason}): give one that does`, cause);
+    throw invalidCertificate(`${path} does not hold ${what} in PEM (${reason}): provide a valid PEM file`, cause);
   }
 }
 

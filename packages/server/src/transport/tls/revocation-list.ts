@@ -5,7 +5,7 @@
 import { constants, type KeyObject, verify, type X509Certificate } from 'node:crypto';
 
 export interface RevocationList {
-  /** The CA that signed the list. The serial numbers are those of its certificates. */
+  /** The CA that signed the list, and issued the revoked certificates. */
   readonly ca: X509Certificate;
   /** Serial numbers of the revoked certificates, in uppercase hex without leading zeros. */
   readonly serials: ReadonlySet<string>;
@@ -13,7 +13,7 @@ export interface RevocationList {
   readonly nextUpdateMs: number;
 }
 
-/** The position of a DER element. Lists can have 100,000 entries, so no buffers are created for them. */
+/** The offsets of a DER element. Elements are not sliced into buffers, because a list can have 100,000 entries. */
 interface Element {
   readonly tag: number;
   /** Offset of the element's header. */
@@ -34,7 +34,7 @@ export function splitLists(file: Buffer): Buffer[] {
 }
 
 /**
- * Parses and verifies a revocation list. Throws a RangeError if `der` is not one. Returns null if none of these CAs
+ * Parses and verifies a revocation list. Throws a RangeError if `der` is malformed. Returns null if none of these CAs
  * signed it.
  */
 export function readRevocationList(der: Buffer, authorities: readonly X509Certificate[]): RevocationList | null {
@@ -91,7 +91,7 @@ function isSignatureValid(data: Buffer, key: KeyObject, signature: Buffer): bool
 }
 
 function readChildren(der: Buffer, parent: Element | undefined, tag: number): Element[] {
-  if (parent?.tag !== tag) throw new RangeError('a part is missing or of another type');
+  if (parent?.tag !== tag) throw new RangeError('a DER element is missing or has the wrong tag');
   const found: Element[] = [];
   for (let at = parent.contentStart; at < parent.end; at = found.at(-1)?.end ?? parent.end)
     found.push(readElement(der, at));
@@ -99,7 +99,7 @@ function readChildren(der: Buffer, parent: Element | undefined, tag: number): El
 }
 
 function readContent(der: Buffer, element: Element | undefined, tag: number): Buffer {
-  if (element?.tag !== tag) throw new RangeError('a part is missing or of another type');
+  if (element?.tag !== tag) throw new RangeError('a DER element is missing or has the wrong tag');
   return der.subarray(element.contentStart, element.end);
 }
 
@@ -109,7 +109,7 @@ function readElement(der: Buffer, headerStart: number): Element {
   const lengthBytes = first < 0x80 ? 0 : first - 0x80;
   const contentStart = headerStart + 2 + lengthBytes;
   const end = contentStart + (lengthBytes === 0 ? first : der.readUIntBE(headerStart + 2, lengthBytes));
-  if (end > der.length) throw new RangeError('it ends too early');
+  if (end > der.length) throw new RangeError('it is truncated');
   return { tag: der.readUInt8(headerStart), headerStart, contentStart, end };
 }
 

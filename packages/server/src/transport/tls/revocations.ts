@@ -95,7 +95,7 @@ export class Revocations {
       if (list !== null) return list;
       throw invalidCertificateError(
         `No trusted CA has signed the revocation list ${this.#file} with SHA-256 or better. ` +
-          'Add the certificate of the CA that signed it to the trusted CA file, or give the list of a CA in that file.',
+          'Add the certificate of the CA that signed it to the trusted CA file, or use a list signed by a trusted CA.',
       );
     });
   }
@@ -105,9 +105,9 @@ export class Revocations {
       return readRevocationList(der, authorities);
     } catch (cause) {
       if (!(cause instanceof RangeError)) throw cause;
-      const reason = 'code' in cause ? 'it ends too early' : cause.message;
+      const reason = 'code' in cause ? 'it is truncated' : cause.message;
       throw invalidCertificateError(
-        `${this.#file} has no valid revocation list (${reason}). Give one in PEM or DER.`,
+        `${this.#file} has no valid revocation list (${reason}). Provide a CRL in PEM or DER.`,
         cause,
       );
     }
@@ -119,7 +119,7 @@ export class Revocations {
     } catch (cause) {
       const { code = 'unreadable' } = cause as NodeJS.ErrnoException;
       throw invalidCertificateError(
-        `Cannot read the revocation list ${this.#file} (${code}). Name a file that this process may read.`,
+        `Cannot read the revocation list ${this.#file} (${code}). Check the path and its permissions.`,
         cause,
       );
     }

@@ -1,6 +1,6 @@
 /**
- * Programs that talk to PostgreSQL, by their titles. The environment names the server and, in the simulator, the
- * program. Those of `compared` must print the same with the real server.
+ * PostgreSQL client scripts ("conversations"), keyed by title. Environment variables select the server and the script.
+ * The scripts in `compared` must print the same output with the simulated and the real server.
  */
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -26,7 +26,7 @@ function tagged(options = {}) {
   return sql;
 }
 
-/** Prints the answer to a query, or its error. */
+/** Prints the result of a query, or its error. */
 async function show(client, ...query) {
   try {
     for (const { command, rowCount, rows } of [await client.query(...query)].flat()) say(command, rowCount, rows);
@@ -60,7 +60,7 @@ export const compared = {
     await show(a, 'select nothing from t where n = $1', [1]);
     await each(a, `do $$ begin raise exception 'no' using errcode = 'P0042'; end $$`, 'select 1/0', 'table t');
   },
-  'transactions, savepoints and constraints that wait for the commit': async () => {
+  'transactions, savepoints and deferred constraints': async () => {
     const a = await connect();
     await each(a, 'create table t (n int unique deferrable initially deferred)', 'begin', 'insert into t values (1)');
     await each(a, 'savepoint s', 'select 1/0', 'select 1', 'rollback to s', 'commit', 'begin', 'select 1/0', 'commit');
@@ -68,7 +68,7 @@ export const compared = {
     await show(a, 'insert into t values ($1)', [1]);
     await each(a, 'begin read only', 'delete from t', 'rollback', 'table t');
   },
-  'a connection that is lost takes its transaction with it': async () => {
+  'a lost connection rolls back its transaction': async () => {
     const [a, b] = await two();
     await each(a, 'create table t (n int)', 'begin', 'insert into t values (1)');
     a.connection.stream.destroy();
@@ -82,7 +82,7 @@ export const compared = {
     await sleep(200);
     await show(b, 'table t');
   },
-  'transactions of a pool at the same time': async () => {
+  'concurrent transactions on a pool': async () => {
     const pool = new pg.Pool({ max: 4 });
     opened.push(pool);
     await pool.query('create table t as select 0 n');
@@ -113,7 +113,7 @@ export const compared = {
     ])
       await show(client, query);
   },
-  'settings of the startup message, of a role, and its rights': async () => {
+  'startup parameters, role settings and privileges': async () => {
     const a = await connect({ application_name: 'shop', options: '-c work_mem=6MB --DateStyle=German' });
     await each(a, 'show application_name', 'show datestyle', `set work_mem = '1MB'`, 'reset work_mem', 'show work_mem');
     await each(a, 'create role clerk login', `alter role clerk set work_mem = '2MB'`, 'create table t (n int)');
@@ -157,7 +157,7 @@ export const compared = {
     await b.end();
     await each(a, 'select pg_advisory_lock(1)', 'select pg_advisory_unlock_all()', 'select pg_advisory_lock(null)');
   },
-  'a wait for an advisory lock lets its holder work': async () => {
+  'waiting for an advisory lock does not block its holder': async () => {
     const [a, b] = await two();
     await each(a, 'create table t (n int)', 'select pg_advisory_lock(7)');
     await each(b, 'begin', 'insert into t values (1)');
@@ -167,7 +167,7 @@ export const compared = {
     say((await waiting).rows);
     await each(b, 'commit', 'select n from t order by n');
   },
-  'a wait for a lock ends at its limit, or when it is cancelled': async () => {
+  'a lock wait ends on timeout or cancellation': async () => {
     const [a, b] = await two();
     await show(a, 'select pg_advisory_lock(7)');
     await each(b, 'begin', `set local lock_timeout = '50ms'`, 'select pg_advisory_lock(7)', 'select 1', 'rollback');
@@ -181,7 +181,7 @@ export const compared = {
     void query.cancel();
     say(await query.catch(({ code }) => code));
   },
-  'notifications reach those who listen, after the commit': async () => {
+  'notifications reach listeners after the commit': async () => {
     const [a, b, c] = [...(await two()), await connect()];
     const heard = [];
     for (const [name, client] of Object.entries({ a, b, c })) {
@@ -205,7 +205,7 @@ export const compared = {
     await sleep(300);
     say(heard.sort((x, y) => (x < y ? -1 : 1)));
   },
-  'pg_sleep takes time, and holds up nobody else': async () => {
+  'pg_sleep takes time, and does not block other connections': async () => {
     const [a, b] = await two();
     const began = Date.now();
     const sleeping = a.query(`select pg_sleep(1), clock_timestamp() - now() >= '1 s' later`);
@@ -214,7 +214,7 @@ export const compared = {
     say(Date.now() - began < 1_000, (await sleeping).rows, Date.now() - began >= 1_000);
     await each(a, `select pg_sleep_for('10 ms')`, 'set statement_timeout = 300', 'select pg_sleep(100)');
   },
-  'the server ends connections on request, and idle transactions': async () => {
+  'the server terminates connections on request, and when idle in a transaction': async () => {
     const [a, b] = await two();
     say((await a.query('select pg_backend_pid() pid')).rows[0].pid === a.processID);
     const ended = once(a, 'error');
@@ -289,7 +289,7 @@ export const compared = {
     say(rowCount);
     await each(a, 'select 1', 'commit');
   },
-  'a transaction that keeps talking starves nobody': async () => {
+  'a busy transaction does not starve other connections': async () => {
     const [a, b] = await two();
     await each(a, 'create table t (n int)');
     for (const sql of ['select 1 n', 'insert into t values (2)']) {
@@ -346,7 +346,7 @@ export const compared = {
       await each(a, 'table t', 'delete from t where n = 2', 'commit', 'table t', 'drop table t');
     }
   },
-  'the package postgres: its pool works inside of a transaction and of a cursor': async () => {
+  'Postgres.js: the pool works while a transaction or cursor is open': async () => {
     const sql = tagged({ max: 3 });
     await sql`create table t (id serial primary key, n int)`;
     await sql.begin(async (inner) => {
@@ -365,7 +365,7 @@ export const compared = {
     await b.end();
     await each(a, 'table u', 'create sequence s', `select nextval('s'), currval('s')`);
   },
-  'the package postgres: pipelines, transactions, cursors and listening': async () => {
+  'Postgres.js: pipelines, transactions, cursors and listening': async () => {
     for (const prepare of [true, false]) {
       const sql = tagged({ max: 3, prepare });
       await sql`create table t (id serial primary key, tags text[], data jsonb)`;
@@ -399,7 +399,7 @@ const simulated = {
     setTimeout(() => process.exit(1), 1_000);
     await pool.query('update kept set n = $1', [2]);
   },
-  /** Runs the last line of `SQL` while another connection locks `kept` for 50 ms. Earlier lines prepare for it. */
+  /** Runs the last line of `SQL` while another connection locks table `kept` for 50 ms. Earlier lines are setup. */
   'a short lock': async () => {
     const [a, b] = await two();
     const lines = process.env.SQL.split('\n');

@@ -136,8 +136,8 @@ export class Engine {
   }
 
   /**
-   * Whether PostgreSQL has tried to load a library too late, that is, after `checkpoint`. Such an attempt fails,
-   * because `reset` could not undo the load.
+   * Whether PostgreSQL has tried to load a library after `checkpoint`. Such an attempt is made to fail, because `reset`
+   * could not undo the load.
    */
   get loadedLate(): boolean {
     return this.#triedLoadAfterCheckpoint;
@@ -236,7 +236,7 @@ export function hasExtension(name: string): Promise<boolean> {
 async function importExtensions(names: readonly string[]): Promise<Record<string, unknown>> {
   const modules = names.map((name) =>
     import(`${PACKAGE}/contrib/${name.replaceAll('-', '_')}`).catch((cause) => {
-      const advice = 'Name one of those in its folder dist/contrib, such as "pgcrypto" or "uuid-ossp".';
+      const advice = 'Use an extension from its dist/contrib folder, such as "pgcrypto" or "uuid-ossp".';
       throw new PolderError('InvalidArgument', `PGlite has no extension "${name}". ${advice}`, { cause });
     }),
   );

@@ -1,4 +1,4 @@
-/** Runs the statements of `PLAN` on one connection for each list, concurrently, and prints what each returns. */
+/** Runs the statement lists in `PLAN` concurrently, one connection per list, and prints each statement's result. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import pg from 'pg';
 

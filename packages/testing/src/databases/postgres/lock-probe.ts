@@ -42,7 +42,7 @@ export class LockProbe {
     this.#wordsBeforeWait = this.#readProcWords();
     run('select pg_advisory_xact_lock(0)');
     run(`rollback prepared 'probe'`);
-    assert(this.#address !== 0, 'PGlite shows its waits for locks');
+    assert(this.#address !== 0, 'calibration locates the lock wait fields of PGPROC');
   }
 
   /** Called when PostgreSQL sets a timer. During calibration, that is the `deadlock_timeout` of the provoked wait. */

@@ -8,8 +8,8 @@
  * - Under stricter isolation the replay imports the original snapshot. An empty prepared transaction, the horizon,
  *   marks that snapshot and keeps its row versions from being removed.
  * - The guard of a SERIALIZABLE transaction runs under REPEATABLE READ. PostgreSQL never aborts a prepared transaction,
- *   so conflicting ones would fail, and fail again on each retry, before anyone has committed. The replay finds the conflicts
- *   with those that have committed, so the first committer wins.
+ *   so conflicting transactions would fail on every retry before any had committed. The replay finds conflicts
+ *   with committed transactions, so the first committer wins.
  */
 import type { Engine } from './engine.ts';
 import type { AwaitedLock } from './lock-probe.ts';
@@ -53,8 +53,8 @@ interface Suspension {
    */
   deleted: { readonly tables: string; readonly checksum: bigint } | null;
   /**
-   * Describes any state, such as a cursor, that a replay could not reproduce after another transaction writes, or is
-   * null.
+   * A description of state, such as a cursor, that a replay could not reproduce after another transaction writes. Null
+   * if there is no such state.
    */
   fragility: string | null;
   /** Why the transaction cannot be resumed, or null. */
@@ -166,8 +166,8 @@ export class Multiplexer {
   }
 
   /**
-   * Suspends the running transaction. `aborted` is the SQL of a message that was aborted in the engine and is not in
-   * the log. If it is set, returns the transaction's `statement_timeout` and `lock_timeout`.
+   * Suspends the running transaction. `abortedSql` is the SQL of a message that was aborted in the engine and is not in
+   * the log. If `abortedSql` is set, returns the transaction's `statement_timeout` and `lock_timeout`.
    */
   suspend(transaction: Transaction, aborted: string | null): string[] {
     const isAborted = aborted !== null;
@@ -421,7 +421,7 @@ export class Multiplexer {
   }
 
   /**
-   * Replays log entries, starting at the beginning of the transaction. `isMuted` is set when the replay only rebuilds
+   * Replays log entries, starting at the beginning of the transaction. `isLockOnly` is set if the replay only rebuilds
    * the guard.
    */
   #replay(transaction: Transaction, entries: readonly LogEntry[], isMuted = false): void {

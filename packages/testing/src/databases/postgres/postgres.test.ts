@@ -46,7 +46,7 @@ it('gives the same results for a seed, regardless of earlier runs and of the eng
   const first = await runConversation('statements', { sql, seed: 5 });
   expect(first.join()).toMatch(/^\["SELECT",50000.*"txid_current".*"sum".*CHECKPOINT.*DROP.*done/);
   expect(await runConversation('statements', { sql, seed: 6 })).not.toEqual(first);
-  await runConversation('the package postgres: pipelines, transactions, cursors and listening');
+  await runConversation('Postgres.js: pipelines, transactions, cursors and listening');
   await runConversation('statements', { sql: 'vacuum full\nbegin; delete from kept' });
   expect(await runConversation('statements', { sql, seed: 5 })).toEqual(first);
   const other = await createConversationRunner(postgres({ schema, extensions }));

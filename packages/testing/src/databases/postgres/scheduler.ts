@@ -26,11 +26,14 @@ const MAX_WRITE_WAIT_US = 100_000;
 const FRAGILE_STALL_US = 400_000;
 const FRAGILE_MAX_WAIT_US = 1_000_000;
 /**
- * A log with more entries is expensive to replay, so requests wait for its transaction even if it has been pre-empted
- * before.
+ * A log with more than this many entries is expensive to replay, so requests wait for such a transaction even if it has
+ * been pre-empted before.
  */
 const LONG_LOG_ENTRIES = 200;
-/** A stalled transaction that continues this soon after another connection's statement was probably waiting for it. */
+/**
+ * If a stalled transaction continues this soon after another connection's statement, it was probably waiting for that
+ * statement.
+ */
 const REACTION_WINDOW_US = 3_000;
 
 /** A connection's pending messages, which are waiting for the engine. */
@@ -38,8 +41,8 @@ interface Request {
   readonly sinceUs: number;
   readonly mayWrite: boolean;
   /**
-   * Whether the request only reads, or fails instead of waiting for a lock. If delayed, it would never observe the
-   * lock.
+   * Whether the request is read-only, or fails instead of waiting for a lock. Delaying such a request would keep it
+   * from ever seeing the lock held.
    */
   readonly isUrgent: boolean;
   /** Whether a replay is sure to reproduce everything that the request adds to the log. */
@@ -150,8 +153,9 @@ export class Scheduler {
   }
 
   /**
-   * A non-plain request lets the transaction finish first if possible. Otherwise, the request's own transaction might
-   * block on that transaction's locks and be suspended with a log that cannot be replayed.
+   * Whether a plain transaction yields to the request. A non-plain request lets the transaction finish first if
+   * possible. Otherwise, the requester might block on the transaction's locks and be suspended with a log that cannot
+   * be replayed.
    */
   #yieldsTo(transaction: Transaction, request: Request): boolean {
     const classification = this.#classifications.get(transaction);
@@ -162,8 +166,8 @@ export class Scheduler {
   }
 
   /**
-   * Whether a suspended transaction delays writes. It does not while it waits for a lock, since others must then
-   * proceed.
+   * Whether a suspended transaction delays other connections' writes. A transaction that is waiting for a lock does
+   * not, because the lock holder must be able to proceed.
    */
   #isObstacle(transaction: Transaction): boolean {
     return (transaction.isPinned || this.#multiplexer.isFragile(transaction)) && transaction.session.pause !== 'lock';

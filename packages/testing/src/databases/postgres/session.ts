@@ -22,8 +22,8 @@ export interface Statement {
 }
 
 /**
- * A message from the client. `did` records an action in the story (the report of a failed run), attributed to the
- * source line that sent the message.
+ * A message from the client. `reportAction` records an action in the story (the report of a failed run), attributed to
+ * the source line that sent the message.
  */
 export interface Received extends Message {
   readonly did: ReportAction | null;

@@ -77,11 +77,12 @@ export class Transaction {
   /** Whether the transaction has committed and continued, as with `COMMIT AND CHAIN`. If so, it cannot be replayed. */
   hasCommitted = false;
   /**
-   * Whether its reads must stay in the log, because the transaction has written, has locked rows or holds a snapshot.
+   * Whether the transaction's reads must stay in the log, because it has written, has locked rows or holds a snapshot.
    */
   isPinned = false;
   /**
-   * The kind of request that has already pre-empted the transaction. Further requests of that kind do not wait for it.
+   * The kind of request that has already pre-empted the transaction. Further requests of that kind pre-empt it without
+   * waiting.
    */
   preemptedBy: 'nothing' | 'urgent' | 'all' = 'nothing';
   /** The serialization failure from its replay, which its next statement receives. */

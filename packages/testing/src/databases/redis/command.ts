@@ -54,8 +54,8 @@ export function failArity(name: string): never {
 }
 
 /**
- * Fails the whole run instead of sending an error reply, which the program could catch. The test would then pass
- * without testing anything.
+ * Fails the whole run. An error reply would not do: the program could catch it, and the test would pass without testing
+ * anything.
  */
 export function throwNotSimulated(what: string): never {
   throw new NotSimulated(what, 'the simulated Redis has only what src/databases/README.md of @polder/testing lists');

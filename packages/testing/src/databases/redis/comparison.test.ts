@@ -106,7 +106,7 @@ async function sendAll(connection: TestConnection, commands: readonly (readonly 
 const CASES: Readonly<Record<string, string>> = {
   'the handshake': `PING|PING a|PING a b|ECHO a|CLIENT GETNAME|CLIENT SETNAME a|CLIENT GETNAME|CLIENT SETNAME \x01|HELLO 4|HELLO x
     HELLO 2 x|CLIENT SETINFO LIB-NAME a|AUTH default secret|SET a 1|SELECT 1|GET a|DBSIZE|SELECT 16|SET b 1|FLUSHDB|SELECT 0|DBSIZE|QUIT`,
-  'times from now': `SETEX a 1000 b|PERSIST a|TTL a|PTTL b|PSETEX a 0 b|SET a b EX 0|SET a b EX 1 PX 1|SET a b PX|EXPIRE a 9223372036854775807
+  'relative expiry times': `SETEX a 1000 b|PERSIST a|TTL a|PTTL b|PSETEX a 0 b|SET a b EX 0|SET a b EX 1 PX 1|SET a b PX|EXPIRE a 9223372036854775807
     EXPIRE a 1000|EXPIRE a 2000 LT|EXPIRE a 2000 GT|EXPIRE a 1 x|SET a c KEEPTTL|PERSIST a`,
   numbers: `INCRBYFLOAT a 0.1|INCRBYFLOAT a 0.2|INCRBYFLOAT a 10.3|INCRBYFLOAT a -10.6|INCRBYFLOAT b 5e3|SET c 01|INCR c|INCRBY d +1
     ZADD z 0.1 a 1e17 b 1e-5 c 7361823744000001 d 1e100 e -0.00025 f 123456.789 g|ZRANGE z 0 -1 WITHSCORES`,
@@ -115,17 +115,17 @@ const CASES: Readonly<Record<string, string>> = {
   scans: 'SET a 1|HSET b c d|SCAN 0 TYPE hash|SCAN 0 MATCH a COUNT 100|SCAN x|SCAN 0 COUNT 0',
   'a watched key': `WATCH a|2 SET a 1|MULTI|INCR a|EXEC|WATCH a|2 GET a|2 SET a 5 NX|MULTI|INCR a|EXEC|WATCH b|2 DEL b|MULTI|EXEC
     WATCH a|2 FLUSHALL|MULTI|EXEC|WATCH a|2 SELECT 1|2 SET a 1|MULTI|EXEC`,
-  'waiting for lists': `& BLPOP a b 0|2 & BRPOP b 0|3 RPUSH b 1 2 3|?|2 ?|3 LRANGE b 0 -1|BLPOP b 0|BLPOP b 0.01|BLPOP b -1|BLPOP b x
+  'blocking list commands': `& BLPOP a b 0|2 & BRPOP b 0|3 RPUSH b 1 2 3|?|2 ?|3 LRANGE b 0 -1|BLPOP b 0|BLPOP b 0.01|BLPOP b -1|BLPOP b x
     & BLMOVE a c LEFT RIGHT 0|2 & BRPOPLPUSH c d 0|3 LPUSH a 1|?|2 ?|BRPOPLPUSH a b 0.01|& BLPOP e 0|& ECHO later|3 SET e 1|3 RENAME d e|?|?`,
-  'waiting past a transaction': `& BLPOP a 0|2 MULTI|2 LPUSH a 1|2 DEL a|2 BLPOP a 0|2 BLMOVE a b LEFT LEFT 0|2 BZPOPMIN a 0|2 EXEC
+  'blocking commands and transactions': `& BLPOP a 0|2 MULTI|2 LPUSH a 1|2 DEL a|2 BLPOP a 0|2 BLMOVE a b LEFT LEFT 0|2 BZPOPMIN a 0|2 EXEC
     2 MULTI|2 LPUSH a 2|2 LPUSH a 3|2 EXEC|?`,
-  'waiting for sorted sets':
+  'blocking sorted-set commands':
     '& BZPOPMIN z 0|2 & BZPOPMAX y z 0|3 ZADD z 1 a 2 b 3 c|?|2 ?|BZPOPMAX z 1|BZPOPMIN z 0.01',
-  'waiting for streams': `XADD x 1 a b|& XREAD BLOCK 0 STREAMS y x $ $|2 & XREAD COUNT 1 BLOCK 0 STREAMS x 2|3 XADD x 2 c d|?|3 XADD x 3 e f|2 ?
+  'blocking stream reads': `XADD x 1 a b|& XREAD BLOCK 0 STREAMS y x $ $|2 & XREAD COUNT 1 BLOCK 0 STREAMS x 2|3 XADD x 2 c d|?|3 XADD x 3 e f|2 ?
     XREAD BLOCK 10 STREAMS x $|XREAD BLOCK -1 STREAMS x $`,
   subscriptions: `SUBSCRIBE a b|?|2 PSUBSCRIBE a*|2 SUBSCRIBE a|3 PUBLISH a 1|?|2 ?|2 ?|3 PUBLISH c 1|GET a|PING|UNSUBSCRIBE a|3 PUBLISH a 2|2 ?|2 ?
     UNSUBSCRIBE|UNSUBSCRIBE|GET a|2 PUNSUBSCRIBE|2 UNSUBSCRIBE`,
-  'the cache of scripts': `EVALSHA 1fa00e76656cc152ad327c13fe365858fd7be306 0|SCRIPT LOAD return\t42|EVAL return\t42 0|EVAL return 1|EVAL return -1
+  'the script cache': `EVALSHA 1fa00e76656cc152ad327c13fe365858fd7be306 0|SCRIPT LOAD return\t42|EVAL return\t42 0|EVAL return 1|EVAL return -1
     SCRIPT LOAD return|EVALSHA 63143B6F8007B98C53CA2149822777B3566F9241 0|SCRIPT EXISTS 63143b6f8007b98c53ca2149822777b3566f9241 a|SCRIPT FLUSH
     EVALSHA 63143b6f8007b98c53ca2149822777b3566f9241 0`,
 };

@@ -62,7 +62,7 @@ local function library(name, content)
   end)
 end
 
--- WebAssembly's long has 32 bits, so %d would cut a time in milliseconds.
+-- WebAssembly's long has 32 bits, so %d would truncate a millisecond timestamp.
 function string.format(pattern, ...)
   local args, at = { ... }, 0
   pattern = string.gsub(pattern, '%%([-+ #%d.]*)(.)', function(flags, kind)
@@ -82,25 +82,25 @@ end
 getmetatable('').__metatable = false
 math.random, math.randomseed = imported('math.random'), imported('math.randomseed')
 
-local function messageOf(isFine, first, ...)
-  if not isFine and type(first) == 'table' and type(first.err) == 'string' then return false, first.err end
-  return isFine, first, ...
+local function unwrapError(ok, first, ...)
+  if not ok and type(first) == 'table' and type(first.err) == 'string' then return false, first.err end
+  return ok, first, ...
 end
 
-local function guarding(change)
+local function guardReadonly(change)
   return function(target, ...)
     if guarded[target] then error('Attempt to modify a readonly table', 2) end
     return change(target, ...)
   end
 end
-table.insert = guarding(table.insert)
+table.insert = guardReadonly(table.insert)
 
 local globals = {
   _VERSION = _VERSION, assert = assert, error = error, getmetatable = getmetatable, ipairs = ipairs, next = next,
   pairs = pairs, rawequal = rawequal, rawget = rawget, select = select, setmetatable = setmetatable,
   tonumber = tonumber, tostring = tostring, type = type, unpack = unpack, xpcall = xpcall,
-  pcall = function(...) return messageOf(pcall(...)) end,
-  rawset = guarding(rawset),
+  pcall = function(...) return unwrapError(pcall(...)) end,
+  rawset = guardReadonly(rawset),
   string = readonly(string), table = readonly(table), math = readonly(math),
   redis = library('redis', {
     LOG_DEBUG = 0, LOG_VERBOSE = 1, LOG_NOTICE = 2, LOG_WARNING = 3,
@@ -123,7 +123,7 @@ local function compile(sha, source)
   return problem
 end
 
-local function located(problem)
+local function addLineNumber(problem)
   local level, frame = 2, getinfo(2, 'Sl')
   while frame and frame.source ~= '@user_script' do
     level = level + 1
@@ -133,7 +133,7 @@ local function located(problem)
   return { message, frame and frame.currentline or 1 }
 end
 
-local function onEndless()
+local function onInstructionLimit()
   -- From now on each line of the script fails, so that it cannot catch the error and go on.
   sethook(function()
     if getinfo(2, 'S').source == '@user_script' then
@@ -144,10 +144,10 @@ end
 
 local function run(sha, keys, values)
   globals.KEYS, globals.ARGV = keys, values
-  sethook(onEndless, '', ${MAX_INSTRUCTIONS})
-  local isFine, result = xpcall(scripts[sha], located)
+  sethook(onInstructionLimit, '', ${MAX_INSTRUCTIONS})
+  local ok, result = xpcall(scripts[sha], addLineNumber)
   sethook()
-  return isFine, result
+  return ok, result
 end
 
 return compile, run
@@ -161,7 +161,10 @@ type CFunction =
   | '_malloc'
   | '_free';
 
-/** Lua's C interface. The package's own conversions read strings as UTF-8, and Redis needs bytes. */
+/**
+ * Lua's C API. It is used directly because the package's own conversions decode strings as UTF-8, whereas Redis needs
+ * bytes.
+ */
 interface LuaCApi extends Readonly<Record<CFunction, (...args: number[]) => number>> {
   readonly HEAPU8: Uint8Array;
   readonly HEAPU32: Uint32Array;

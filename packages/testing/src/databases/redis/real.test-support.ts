@@ -37,7 +37,7 @@ export class TestConnection {
   async reply(): Promise<unknown> {
     for (;;) {
       const message = decode(this.#input, 0);
-      if (message === 'wrong') throw new Error(`This is no RESP: ${this.#input}`);
+      if (message === 'wrong') throw new Error(`Invalid RESP: ${this.#input}`);
       if (message !== 'short') {
         this.#input = this.#input.slice(message.end);
         return toComparable(message);

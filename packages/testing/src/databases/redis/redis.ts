@@ -16,7 +16,7 @@ const SYNC_AFTER_US = 1_000_000;
 export interface RedisOptions {
   /**
    * What survives a crash of the server. `nothing` is Redis without an append-only file. The others are its
-   * `appendfsync` settings: with `everysec` a power loss may take the last second, and with `always` no acknowledged
+   * `appendfsync` settings: with `everysec` a power loss may lose the last second of writes; with `always` no acknowledged
    * command is lost. Default: `nothing`.
    */
   readonly persistence?: (typeof PERSISTENCE)[number];
@@ -83,7 +83,8 @@ function serve(server: Server, socket: net.Socket): void {
 }
 
 /**
- * The append-only file. Each atomic group of changes is one checksummed line, so a crash preserves all of it or none.
+ * The append-only file. Each atomic group of changes is one checksummed line, so it survives a crash entirely or not at
+ * all.
  */
 class AppendOnlyFile {
   readonly #host: Host;

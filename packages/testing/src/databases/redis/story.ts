@@ -27,7 +27,10 @@ interface Endpoint {
 export class RespDecoder {
   readonly #endpoints = new Map<string, Endpoint>();
 
-  /** Returns the action unchanged unless its connection speaks RESP. Returns null if it has nothing worth showing. */
+  /**
+   * Decodes the action's data. Returns the action unchanged if its connection does not speak RESP, and null if there is
+   * nothing to show.
+   */
   decode(socketAction: SocketAction): SocketAction | null {
     const { action, route, data } = socketAction;
     if (route === undefined || data === undefined || action === 'close') return socketAction;

@@ -109,7 +109,8 @@ function parsePositiveExpiry(call: Call, unit: string, text: string, command: st
 }
 
 /**
- * Parses options. Those within a group are mutually exclusive. An expiry option takes the next argument as its value.
+ * Parses options. Options in the same group are mutually exclusive. An expiry option takes the next argument as its
+ * value.
  */
 function parseOptions(words: string[], ...groups: (readonly string[])[]): Map<string, string> {
   const options = new Map<string, string>();

@@ -170,14 +170,17 @@ class Database {
     return throwNotSimulated('`loadExtension`');
   }
 
-  /** Throws unless the connection is free for this work (`alone` is exclusive). Open iterators allow only reads. */
+  /**
+   * Throws unless the connection is free for this kind of access (`alone` means exclusive). While iterators are open,
+   * only reads are allowed.
+   */
   assertAvailableFor(work: 'read' | 'write' | 'alone'): void {
     if (!this.open) throw new TypeError('The database connection is not open');
     const conflictsWithIterators = work === 'alone' || (work === 'write' && !this.#isUnsafe);
     if (this.#isBusy || (conflictsWithIterators && this.iterators > 0)) throw new TypeError(BUSY);
   }
 
-  /** Runs `act` with the connection marked busy, so that user-defined functions cannot use it. */
+  /** Runs `callback` with the connection marked busy, so that user-defined functions cannot use it. */
   busy<Result>(act: () => Result): Result {
     this.#isBusy = true;
     try {

@@ -95,7 +95,8 @@ export class Connection implements Caller {
   /** Whether `synchronous` has been lowered for WAL mode, or null if the program has set it explicitly. */
   #isSyncLowered: boolean | null = false;
   /**
-   * Reports the statement in progress when a crash interrupts it. `next` describes the step that it was about to take.
+   * Reports the statement in progress when a crash interrupts it. `next` describes the step that the statement was
+   * about to take.
    */
   #reportInterrupted: ((next: string) => void) | null = null;
   #steps = 0;
@@ -131,7 +132,8 @@ export class Connection implements Caller {
   }
 
   /**
-   * Runs `act` so that it fails immediately on a locked database. `wouldWaitMs` is how long SQLite would have waited.
+   * Runs `callback` so that it fails immediately on a locked database. `wouldWaitMs` is how long SQLite would have
+   * waited.
    */
   withoutWaiting<T>(act: () => T): { readonly result?: T; readonly error: Error | null; readonly wouldWaitMs: number } {
     // SQLite does not call the handler if waiting would be a deadlock.
@@ -501,7 +503,7 @@ export class Statement {
     }));
   }
 
-  /** Binds a value to the parameter with the zero-based index `at`. */
+  /** Binds a value to the parameter at the zero-based `index`. */
   bind(at: number, value: Value): void {
     writeValue(this.#engine, 'bind', [this.address, at + 1], value);
   }

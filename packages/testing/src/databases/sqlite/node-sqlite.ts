@@ -85,7 +85,7 @@ class Database {
     return getConnection(this).inTransaction;
   }
 
-  /** Packages such as Drizzle recognise a database by this. */
+  /** Packages such as Drizzle recognise a database by this symbol. */
   get [Symbol.for('sqlite-type')](): string {
     return 'node:sqlite';
   }

@@ -1,4 +1,4 @@
-// Prints what the package sqlite3 does. sqlite3.fixture.txt is the output with its real addon, version 6.0.1.
+// Prints the behaviour of the sqlite3 package. sqlite3.fixture.txt holds the output with the real addon, version 6.0.1.
 import { inspect } from 'node:util';
 import sqlite3 from 'sqlite3';
 

@@ -428,7 +428,7 @@ function getTrailingCallback(args: readonly unknown[]): Callback | undefined {
   return typeof last === 'function' ? (last as Callback) : undefined;
 }
 
-/** Without a callback, an error becomes an event. */
+/** Passes the outcome to the callback. If there is no callback, an error is emitted as an event. */
 function report(owner: object, callback: Callback | undefined, error: unknown): void {
   if (callback !== undefined) callback.call(owner, error);
   else if (error !== null) emit(owner, 'error', error);
@@ -441,7 +441,7 @@ function failAll(owner: object, queue: Call[], message: string): void {
   if (calls.every(({ callback }) => callback === undefined)) report(owner, undefined, error);
 }
 
-/** The package has copied the methods of `EventEmitter` to the addon's classes. */
+/** Emits an event. The cast is safe because the package copies the methods of `EventEmitter` to the addon's classes. */
 function emit(owner: object, event: string, ...args: unknown[]): void {
   (owner as EventEmitter).emit(event, ...args);
 }

@@ -210,7 +210,7 @@ export class Vfs {
 
   // ── Files ───────────────────────────────────────────────────────────────────────────────────────────────────────
 
-  /** A file without a name is temporary. */
+  /** Opens a file, or a temporary file if `name` is null. */
   #open(name: string | null, flags: number): File {
     const { user } = this.#caller;
     const path = name ?? `/tmp/etilqs_${++this.#temporaryFileCount}`;

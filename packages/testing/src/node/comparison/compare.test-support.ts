@@ -32,14 +32,14 @@ const REAL_DRIVER = `
   import { mkdtempSync } from 'node:fs';
   import { format } from 'node:util';
   import { programs } from './programs.mjs';
-  const left = process.argv.slice(2);
+  const pending = process.argv.slice(2);
   const printed = {};
   let lines, limit;
   console.log = (...args) => void lines.push(format(...args));
   process.on('uncaughtException', (error) => lines.push('FAILED: ' + error.stack));
   process.on('beforeExit', () => {
     clearTimeout(limit);
-    const number = left.shift();
+    const number = pending.shift();
     if (number === undefined) return;
     lines = printed[number] = [];
     limit = setTimeout(() => process.exit(void lines.push('FAILED: the program does not end')), 30_000).unref();

@@ -8,17 +8,17 @@ const prelude = `
   const { log } = console;
   const text = (file) => JSON.stringify(fs.readFileSync(file, 'utf8'));
   const put = (file, data = 'abcdef') => fs.writeFileSync(file, data);
-  const failure = async (act) => {
+  const logError = async (act) => {
     try { log('no error', await act()); } catch (e) { log(e.name, e.code, e.syscall, e.path, e.dest, e.message); }
   };
-  const code = async (act) => { try { await act(); log('no error'); } catch (e) { log(e instanceof TypeError, e.code); } };
+  const logErrorCode = async (act) => { try { await act(); log('no error'); } catch (e) { log(e instanceof TypeError, e.code); } };
 `;
 
 /**
  * Returns a program that makes the call in its synchronous, callback and promise forms. Each form starts in a directory
  * with one file and two subdirectories.
  */
-function inEachForm(name: string, args: string, show = 'failure'): string {
+function inEachForm(name: string, args: string, show = 'logError'): string {
   return `
     for (const [form, call] of Object.entries({ sync: fs.${name}Sync, callback: promisify(fs.${name}), promise: fsp.${name} })) {
       fs.mkdirSync(form + '/full', { recursive: true });
@@ -84,15 +84,15 @@ const createPrograms = (calls: typeof CALLS, show: string) =>
 
 compare(
   {
-    ...Object.fromEntries([...createPrograms(CALLS, 'failure'), ...createPrograms(CODE_ONLY_CALLS, 'code')]),
+    ...Object.fromEntries([...createPrograms(CALLS, 'logError'), ...createPrograms(CODE_ONLY_CALLS, 'logErrorCode')]),
     'each flag decides what can be read and where writes land': `
       for (const flag of ['r', 'r+', 'rs+', 'w', 'w+', 'a', 'a+', 'as', 'wx', 'ax+', constants.O_WRONLY, constants.O_RDWR | constants.O_TRUNC]) {
         put('a');
-        await code(async () => {
+        await logErrorCode(async () => {
           const fd = fs.openSync('a', flag);
-          await code(() => fs.writeSync(fd, 'X'));
-          await code(() => fs.writeSync(fd, 'Y', 3));
-          await code(() => log(fs.readSync(fd, Buffer.alloc(9))));
+          await logErrorCode(() => fs.writeSync(fd, 'X'));
+          await logErrorCode(() => fs.writeSync(fd, 'Y', 3));
+          await logErrorCode(() => log(fs.readSync(fd, Buffer.alloc(9))));
           fs.closeSync(fd);
         });
         log(flag, text('a'));
@@ -117,8 +117,8 @@ compare(
     'ranges outside a buffer are rejected': `
       const fd = fs.openSync('a', 'w+');
       for (const range of [[5], [0, 5], [-1], [1, -1], [0.5, 1], [4, 0]]) {
-        await code(() => fs.writeSync(fd, Buffer.alloc(4), ...range));
-        await code(() => fs.readSync(fd, Buffer.alloc(4), range[0], range[1] ?? 1, 0));
+        await logErrorCode(() => fs.writeSync(fd, Buffer.alloc(4), ...range));
+        await logErrorCode(() => fs.readSync(fd, Buffer.alloc(4), range[0], range[1] ?? 1, 0));
       }
       fs.closeSync(fd);`,
     'the caller may reuse the buffer that it wrote, and change what it read': `
@@ -139,12 +139,12 @@ compare(
     'a closed descriptor fails with EBADF': `
       const fd = fs.openSync('a', 'w');
       fs.closeSync(fd);
-      for (const name of ['close', 'fsync', 'fstat', 'ftruncate']) await failure(() => fs[name + 'Sync'](fd));`,
+      for (const name of ['close', 'fsync', 'fstat', 'ftruncate']) await logError(() => fs[name + 'Sync'](fd));`,
     'a closed handle fails with EBADF, and may be closed again': `
       const file = await fsp.open('a', 'w');
       await file.close();
       await file.close();
-      await failure(() => file.write('a'));
+      await logError(() => file.write('a'));
       log(file.fd);`,
     'a handle closes only after its in-flight writes': `
       const file = await fsp.open('a', 'w');
@@ -213,7 +213,7 @@ compare(
       const [dir, seen] = [await fsp.opendir('.'), []];
       for await (const entry of dir) seen.push(entry.name + entry.isFile());
       log(seen.sort());
-      await code(() => dir.close());`,
+      await logErrorCode(() => dir.close());`,
     'paths are resolved against the working directory': `
       const { pathToFileURL } = await import('node:url');
       fs.mkdirSync('d e');
@@ -221,24 +221,24 @@ compare(
       put('a');
       log(text(path.resolve('a')), text(pathToFileURL('a')), path.relative('..', process.cwd()), path.posix.resolve() === process.cwd());
       log(fs.realpathSync('./a') === path.join(process.cwd(), 'a'), fs.realpathSync.native('.') === process.cwd());
-      await code(() => process.chdir('none'));
-      await code(() => process.chdir('a'));`,
+      await logErrorCode(() => process.chdir('none'));
+      await logErrorCode(() => process.chdir('a'));`,
     'fs/promises writes streams and iterables': `
       await fsp.writeFile('a', (async function* () { yield 'ab'; yield Buffer.from('cd'); })());
       await fsp.appendFile('a', ['e', 'f']);
       log(text('a'));`,
     'an aborted signal stops reads and writes': `
       put('a');
-      await code(() => fsp.readFile('a', { signal: AbortSignal.abort() }));
-      await code(() => fsp.writeFile('a', 'x', { signal: AbortSignal.abort() }));
+      await logErrorCode(() => fsp.readFile('a', { signal: AbortSignal.abort() }));
+      await logErrorCode(() => fsp.writeFile('a', 'x', { signal: AbortSignal.abort() }));
       log(text('a'));`,
     'the callback is required, and is called asynchronously': `
-      await code(() => fs.readFile('a'));
-      await code(() => fs.stat(5, () => {}));
+      await logErrorCode(() => fs.readFile('a'));
+      await logErrorCode(() => fs.stat(5, () => {}));
       fs.writeFile('a', 'x', (...args) => log('later', args));
       log('first', fs.promises.readFile === fsp.readFile);`,
     '/dev/null discards writes and reads as empty': `put('/dev/null'); log(text('/dev/null'));`,
-    'a read stream gives a range in chunks': `
+    'a read stream reads a range in chunks': `
       put('a');
       const stream = fs.createReadStream('a', { start: 1, end: 4, highWaterMark: 3, encoding: 'utf8' });
       for (const event of ['ready', 'data', 'end', 'close']) stream.on(event, (chunk) => log(event, chunk, stream.bytesRead));

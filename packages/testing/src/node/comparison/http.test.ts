@@ -12,7 +12,7 @@ const prelude = `
   import { setTimeout as sleep } from 'node:timers/promises';
   const log = console.log;
   /** Runs a client against a server, and closes the server. */
-  const serving = async (handler, client, options = {}) => {
+  const withServer = async (handler, client, options = {}) => {
     const server = typeof handler === 'function' ? http.createServer(options, handler) : handler;
     await once(server.listen(0, '127.0.0.1'), 'listening');
     try {
@@ -21,124 +21,124 @@ const prelude = `
       server.close().closeAllConnections?.();
     }
   };
-  const answer = async (request) => (await once(request, 'response'))[0];
-  const failure = (emitter) => new Promise((done) => emitter.once('error', done));
-  const raw = (url, bytes) => { const socket = net.connect(new URL(url).port, '127.0.0.1'); socket.write(bytes); return text(socket); };
-  const undated = (head) => head.replace(/Date: .*GMT/g, 'Date');
-  const failed = (error) => log(error.name, error.message, error.cause?.code ?? error.cause?.message);
+  const waitForResponse = async (request) => (await once(request, 'response'))[0];
+  const waitForError = (emitter) => new Promise((done) => emitter.once('error', done));
+  const sendRaw = (url, bytes) => { const socket = net.connect(new URL(url).port, '127.0.0.1'); socket.write(bytes); return text(socket); };
+  const stripDate = (head) => head.replace(/Date: .*GMT/g, 'Date');
+  const logError = (error) => log(error.name, error.message, error.cause?.code ?? error.cause?.message);
   const echo = async (request, response) => response.end([request.method, request.url, await text(request)].join(' '));
   const hello = (_, response) => response.end('hello');
-  const redirecting = (status) => (request, response) =>
+  const redirectHandler = (status) => (request, response) =>
     request.url === '/' ? response.writeHead(status, { location: '/there' }).end('moved') : echo(request, response);
-  const packed = (coding, hex) => (_, response) => response.writeHead(200, { 'content-encoding': coding }).end(Buffer.from(hex, 'hex'));
-  const upgrading = (then) => http.createServer().on('upgrade', ({ headers }, socket) => {
+  const encodedHandler = (coding, hex) => (_, response) => response.writeHead(200, { 'content-encoding': coding }).end(Buffer.from(hex, 'hex'));
+  const createWebSocketServer = (then) => http.createServer().on('upgrade', ({ headers }, socket) => {
     const accept = createHash('sha1').update(headers['sec-websocket-key'] + '258EAFA5-E914-47DA-95CA-C5AB0DC85B11').digest('base64');
     socket.write('HTTP/1.1 101 OK\\r\\nUpgrade: websocket\\r\\nConnection: Upgrade\\r\\nSec-WebSocket-Accept: ' + accept + '\\r\\n\\r\\n');
     then(socket);
   });
-  const unmasked = (frame) => Buffer.from(frame.subarray(6).map((byte, at) => byte ^ frame[2 + (at % 4)]));
+  const unmask = (frame) => Buffer.from(frame.subarray(6).map((byte, at) => byte ^ frame[2 + (at % 4)]));
 `;
 
 const createDecompressionProgram = (coding: string, bytes: Buffer): string => `
-  await serving(packed('${coding}', '${bytes.toString('hex')}'), async (url) => {
+  await withServer(encodedHandler('${coding}', '${bytes.toString('hex')}'), async (url) => {
     const response = await fetch(url);
     log(response.headers.get('content-encoding'), await response.text().catch(({ name }) => name));
   });`;
 
 const createRedirectProgram = (status: number): string => `
-  await serving(redirecting(${status}), async (url) => {
+  await withServer(redirectHandler(${status}), async (url) => {
     const response = await fetch(url, { method: 'POST', body: 'content' });
     log(response.status, response.redirected, response.url.replace(url, ''), await response.text());
   });`;
 
 compare(
   {
-    'a fully received fetch body can be read exactly once, by any method': `await serving(
+    'a fully received fetch body can be read exactly once, by any method': `await withServer(
       (request, response) => response.setHeader('content-type', 'application/x-www-form-urlencoded').end('\\ufeff[1]'),
       async (url) => {
         for (const how of ['text', 'json', 'bytes', 'arrayBuffer', 'blob', 'formData']) {
           const response = await fetch(url);
           const copy = how === 'bytes' && response.clone();
           log(response.bodyUsed, await response[how](), response.bodyUsed, response.body.locked, copy && (await copy.json()));
-          await response.text().catch(failed);
+          await response.text().catch(logError);
           log(response instanceof Response, response.constructor.name, response.url === url + '/', response.ok);
         }
       });`,
     'a server sends the same raw response': `
-      await serving(hello, async (url) => log(undated(await raw(url, 'GET / HTTP/1.1\\r\\nHost: x\\r\\nConnection: close\\r\\n\\r\\n'))));`,
+      await withServer(hello, async (url) => log(stripDate(await sendRaw(url, 'GET / HTTP/1.1\\r\\nHost: x\\r\\nConnection: close\\r\\n\\r\\n'))));`,
     'the automatic Date header is not listed by getHeaderNames': `
-      await serving((_, response) => response.setHeader('a', '1').end(response.getHeaderNames() + ' ' + response.sendDate), async (url) => {
-        const response = await answer(http.get(url));
+      await withServer((_, response) => response.setHeader('a', '1').end(response.getHeaderNames() + ' ' + response.sendDate), async (url) => {
+        const response = await waitForResponse(http.get(url));
         log(await text(response), Object.keys(response.headers), Math.abs(Date.parse(response.headers.date) - Date.now()) < 60_000);
       });`,
     'a program can set or omit the Date header': `
       const handler = ({ url }, response) => (url === '/' ? response.writeHead(200, ['Date', 'mine']) : Object.assign(response, { sendDate: false })).end();
-      await serving(handler, async (url) => log((await fetch(url)).headers.get('date'), (await fetch(url + '/none')).headers.get('date')));`,
+      await withServer(handler, async (url) => log((await fetch(url)).headers.get('date'), (await fetch(url + '/none')).headers.get('date')));`,
     'a client sends the same raw request': `
       const server = net.createServer((socket) => socket.once('data', (head) => (log(String(head).replace(/:\\d+/, '')), socket.destroy())));
-      await serving(server, (url) => failure(http.request(url + '/a?b', { method: 'PUT', auth: 'a:b', headers: { X: '1' } }).end('body')));`,
+      await withServer(server, (url) => waitForError(http.request(url + '/a?b', { method: 'PUT', auth: 'a:b', headers: { X: '1' } }).end('body')));`,
     'pipelined requests are answered in order': `
-      await serving(async ({ url }, response) => response.end(await sleep(url === '/a' ? 10 : 0, url)), async (url) => {
-        log(undated(await raw(url, 'GET /a HTTP/1.1\\r\\nHost: x\\r\\n\\r\\nGET /b HTTP/1.1\\r\\nHost: x\\r\\nConnection: close\\r\\n\\r\\n')));
+      await withServer(async ({ url }, response) => response.end(await sleep(url === '/a' ? 10 : 0, url)), async (url) => {
+        log(stripDate(await sendRaw(url, 'GET /a HTTP/1.1\\r\\nHost: x\\r\\n\\r\\nGET /b HTTP/1.1\\r\\nHost: x\\r\\nConnection: close\\r\\n\\r\\n')));
       });`,
-    'a malformed request gets 400': `await serving(hello, async (url) => log(await raw(url, 'nonsense\\r\\n\\r\\n')));`,
+    'a malformed request gets 400': `await withServer(hello, async (url) => log(await sendRaw(url, 'nonsense\\r\\n\\r\\n')));`,
     'oversized headers get 431': `
-      await serving(hello, async (url) => log((await fetch(url, { headers: { a: 'x'.repeat(2_000) } })).status), { maxHeaderSize: 1_000 });`,
+      await withServer(hello, async (url) => log((await fetch(url, { headers: { a: 'x'.repeat(2_000) } })).status), { maxHeaderSize: 1_000 });`,
     'incomplete headers get 408': `
       const limits = { headersTimeout: 500, requestTimeout: 5_000, connectionsCheckingInterval: 10 };
-      await serving(hello, async (url) => log(await raw(url, 'GET / HTTP/1.1\\r\\n')), limits);`,
+      await withServer(hello, async (url) => log(await sendRaw(url, 'GET / HTTP/1.1\\r\\n')), limits);`,
     'a body that never ends gets 408': `
       const limits = { headersTimeout: 20, requestTimeout: 30, connectionsCheckingInterval: 10 };
-      await serving(() => {}, async (url) => log(await raw(url, 'PUT / HTTP/1.1\\r\\nHost: x\\r\\nContent-Length: 5\\r\\n\\r\\nab')), limits);`,
+      await withServer(() => {}, async (url) => log(await sendRaw(url, 'PUT / HTTP/1.1\\r\\nHost: x\\r\\nContent-Length: 5\\r\\n\\r\\nab')), limits);`,
     'an agent reuses its connection': `
-      await serving(hello, async (url) => {
+      await withServer(hello, async (url) => {
         for (const _ of [1, 2]) {
           const request = http.get(url);
-          log(await text(await answer(request)), request.reusedSocket);
+          log(await text(await waitForResponse(request)), request.reusedSocket);
           await sleep(1);
         }
       });`,
     'an agent queues requests beyond its limit': `
       const agent = new http.Agent({ maxSockets: 1, keepAlive: true });
       const ports = new Set();
-      await serving(({ socket }, response) => response.end(String(ports.add(socket.remotePort).size)), async (url) => {
-        log(await Promise.all([1, 2, 3].map(async () => text(await answer(http.get(url, { agent }))))));
+      await withServer(({ socket }, response) => response.end(String(ports.add(socket.remotePort).size)), async (url) => {
+        log(await Promise.all([1, 2, 3].map(async () => text(await waitForResponse(http.get(url, { agent }))))));
       });
       agent.destroy();`,
     'a request without an agent closes its connection': `
-      await serving(({ headers }, response) => response.end(headers.connection), async (url) => log(await text(await answer(http.get(url, { agent: false })))));`,
+      await withServer(({ headers }, response) => response.end(headers.connection), async (url) => log(await text(await waitForResponse(http.get(url, { agent: false })))));`,
     'Agent can be subclassed with util.inherits and with extends': `
       function Old() { http.Agent.call(this, {}); }
       util.inherits(Old, http.Agent);
       class New extends http.Agent { createConnection(...args) { log('mine'); return super.createConnection(...args); } }
-      await serving(hello, async (url) => {
-        for (const agent of [new Old(), new New()]) log(await text(await answer(http.get(url, { agent }))), agent instanceof New);
+      await withServer(hello, async (url) => {
+        for (const agent of [new Old(), new New()]) log(await text(await waitForResponse(http.get(url, { agent }))), agent instanceof New);
       });`,
     'servers and requests are instances of the expected classes': `
-      await serving(http.Server(hello), async (url, server) => {
+      await withServer(http.Server(hello), async (url, server) => {
         const request = new http.ClientRequest(url).end();
         log(server instanceof http.Server, server instanceof net.Server, server.constructor.name, server.listenerCount('request'));
-        log(await text(await answer(request)), http.get(url).on('error', () => {}).destroy() instanceof http.ClientRequest);
+        log(await text(await waitForResponse(request)), http.get(url).on('error', () => {}).destroy() instanceof http.ClientRequest);
       });`,
     'a server uses the classes that it is given': `
       class Mine extends http.ServerResponse { greet() { this.end(this.constructor.name); } }
-      await serving((_, response) => response.greet(), async (url) => log(await (await fetch(url)).text()), { ServerResponse: Mine });`,
+      await withServer((_, response) => response.greet(), async (url) => log(await (await fetch(url)).text()), { ServerResponse: Mine });`,
     'the module exports its constants and validators': `
       log(http.STATUS_CODES[418], http.METHODS.length, http.maxHeaderSize, http.globalAgent.keepAlive);
       try { http.validateHeaderName('a b'); } catch ({ code }) { log(code); }
       try { http.request('https://127.0.0.1'); } catch ({ code }) { log(code); }`,
     'a server that hangs up causes ECONNRESET': `
-      await serving(({ socket }) => socket.destroy(), async (url) => {
-        const { code, message } = await failure(http.get(url));
+      await withServer(({ socket }) => socket.destroy(), async (url) => {
+        const { code, message } = await waitForError(http.get(url));
         log(code, message);
       });`,
     'a truncated response is aborted': `
-      await serving(({ socket }, response) => response.write('part', () => socket.destroy()), async (url) => {
-        const response = await answer(http.get(url));
+      await withServer(({ socket }, response) => response.write('part', () => socket.destroy()), async (url) => {
+        const response = await waitForResponse(http.get(url));
         await text(response).catch(({ code, message }) => log(code, message, response.complete));
       });`,
     'a server detects a client disconnect': `
-      await serving(() => {}, async (url, server) => {
+      await withServer(() => {}, async (url, server) => {
         const request = http.get(url).on('error', () => {});
         const [, response] = await once(server, 'request');
         request.destroy();
@@ -146,49 +146,49 @@ compare(
         log(response.writableFinished, response.destroyed);
       });`,
     'a request timeout emits an event without destroying the request': `
-      await serving(() => {}, async (url) => {
+      await withServer(() => {}, async (url) => {
         const request = http.get(url, { timeout: 10 });
         await once(request, 'timeout');
-        log(request.destroyed, (await failure(request.destroy())).code);
+        log(request.destroyed, (await waitForError(request.destroy())).code);
       });`,
     'a server timeout closes the connection': `
-      await serving(http.createServer(() => {}).setTimeout(10), async (url) => log((await failure(http.get(url))).code));`,
+      await withServer(http.createServer(() => {}).setTimeout(10), async (url) => log((await waitForError(http.get(url))).code));`,
     'a signal aborts a request': `
-      await serving(() => {}, async (url) => log((await failure(http.get(url, { signal: AbortSignal.timeout(10) }))).name));`,
+      await withServer(() => {}, async (url) => log((await waitForError(http.get(url, { signal: AbortSignal.timeout(10) }))).name));`,
     'a client waits for 100 Continue': `
-      await serving(echo, async (url) => {
+      await withServer(echo, async (url) => {
         const request = http.request(url, { method: 'PUT', headers: { expect: '100-continue' } });
-        log(await text(await answer(request.on('continue', () => request.end('now')))));
+        log(await text(await waitForResponse(request.on('continue', () => request.end('now')))));
       });`,
     'trailers follow the body': `
-      await serving((_, response) => (response.write('a'), response.addTrailers({ sum: '1' }), response.end()), async (url) => {
-        const response = await answer(http.get(url));
+      await withServer((_, response) => (response.write('a'), response.addTrailers({ sum: '1' }), response.end()), async (url) => {
+        const response = await waitForResponse(http.get(url));
         log(await text(response), { ...response.trailers });
       });`,
     'an upgraded connection carries non-HTTP data': `
       const server = http.createServer().on('upgrade', (_, socket) => socket.end('HTTP/1.1 101 OK\\r\\nUpgrade: x\\r\\nConnection: Upgrade\\r\\n\\r\\nown'));
-      await serving(server, async (url) => {
+      await withServer(server, async (url) => {
         const [, socket, head] = await once(http.get(url, { headers: { connection: 'upgrade', upgrade: 'x' } }), 'upgrade');
         log(head + (await text(socket)));
       });`,
     'close ends idle connections, and waits for busy ones': `
-      await serving((_, response) => setTimeout(() => response.setHeader('connection', 'close').end('late'), 10), async (url, server) => {
+      await withServer((_, response) => setTimeout(() => response.setHeader('connection', 'close').end('late'), 10), async (url, server) => {
         const answered = fetch(url).then((response) => response.text());
         await once(server, 'request');
         log(await Promise.all([answered, util.promisify(server.close).call(server)]));
       });`,
     'a large body travels in both directions': `
-      await serving((request, response) => request.pipe(response), async (url) => {
+      await withServer((request, response) => request.pipe(response), async (url) => {
         const body = Buffer.alloc(1_500_000, 'abc');
-        log(body.equals(await buffer(await answer(http.request(url, { method: 'POST' }).end(body)))));
+        log(body.equals(await buffer(await waitForResponse(http.request(url, { method: 'POST' }).end(body)))));
       });`,
     'HTTP travels over a Unix socket': `
       const server = http.createServer(hello).listen('http.sock');
-      log(await text(await answer(http.get({ socketPath: 'http.sock', agent: false }))));
+      log(await text(await waitForResponse(http.get({ socketPath: 'http.sock', agent: false }))));
       server.close();`,
     'each response keeps the async context of its request': `
       const storage = new AsyncLocalStorage();
-      await serving(hello, async (url) => {
+      await withServer(hello, async (url) => {
         for (const name of ['first', 'second']) {
           await storage.run(name, () => new Promise((done) => http.get(url, (response) => (log(storage.getStore()), response.resume().on('end', done)))));
           await sleep(1);
@@ -196,28 +196,28 @@ compare(
       });`,
 
     'fetch sends the same headers': `
-      await serving(({ rawHeaders }, response) => response.end(rawHeaders.join(' ').replace(/:\\d+/, '')), async (url) => {
+      await withServer(({ rawHeaders }, response) => response.end(rawHeaders.join(' ').replace(/:\\d+/, '')), async (url) => {
         for (const init of [{}, { method: 'POST' }, { method: 'PUT', body: 'é', headers: { 'X-Mine': '1', Accept: 'a/b' } }]) {
           log(await (await fetch(url, init)).text());
         }
       });`,
     'fetch rejects connection-level headers': `
-      await serving(hello, async (url) => {
-        for (const name of ['Transfer-Encoding', 'keep-alive', 'upgrade', 'expect']) await fetch(url, { headers: { [name]: 'a' } }).catch(failed);
+      await withServer(hello, async (url) => {
+        for (const name of ['Transfer-Encoding', 'keep-alive', 'upgrade', 'expect']) await fetch(url, { headers: { [name]: 'a' } }).catch(logError);
       });`,
     'fetch exposes the status, URL and headers of the response': `
-      await serving((_, response) => response.writeHead(404, 'Gone', { 'set-cookie': ['a=1', 'b=2'] }).end('{"a":1}'), async (url) => {
+      await withServer((_, response) => response.writeHead(404, 'Gone', { 'set-cookie': ['a=1', 'b=2'] }).end('{"a":1}'), async (url) => {
         const response = await fetch(url + '/x#y');
         const { ok, status, statusText, type, redirected } = response;
         log(ok, status, statusText, type, redirected, response.clone().url.replace(url, ''), response.headers.getSetCookie());
         log(await response.json(), response.bodyUsed, response instanceof Response);
       });`,
     'fetch has no body after HEAD and 204': `
-      await serving(({ url }, response) => response.writeHead(url === '/' ? 200 : 204).end(), async (url) => {
+      await withServer(({ url }, response) => response.writeHead(url === '/' ? 200 : 204).end(), async (url) => {
         log((await fetch(url, { method: 'HEAD' })).body, (await fetch(url + '/empty')).body);
       });`,
     'fetch accepts a Request with a URLSearchParams body': `
-      await serving(echo, async (url) => log(await (await fetch(new Request(url + '/a?b', { method: 'POST', body: new URLSearchParams({ c: 'd e' }) }))).text()));`,
+      await withServer(echo, async (url) => log(await (await fetch(new Request(url + '/a?b', { method: 'POST', body: new URLSearchParams({ c: 'd e' }) }))).text()));`,
     'fetch sends a form': `
       const parse = async (request, response) => {
         const form = await new Response(await buffer(request), { headers: request.headers }).formData();
@@ -226,37 +226,37 @@ compare(
       const body = new FormData();
       body.append('a', 'b');
       body.append('file', new Blob(['content']), 'name');
-      await serving(parse, async (url) => log(await (await fetch(url, { method: 'POST', body })).text()));`,
+      await withServer(parse, async (url) => log(await (await fetch(url, { method: 'POST', body })).text()));`,
     'fetch streams the request body': `
-      await serving((request, response) => request.once('data', (part) => response.end(request.headers['transfer-encoding'] + part)), async (url) => {
+      await withServer((request, response) => request.once('data', (part) => response.end(request.headers['transfer-encoding'] + part)), async (url) => {
         const body = new ReadableStream({ start: (stream) => stream.enqueue(Buffer.from(' a')) });
         log(await (await fetch(url, { method: 'POST', body, duplex: 'half' })).text());
       });`,
     'fetch sends what a generator yields': `
       async function* parts() { yield Buffer.from('a'); await sleep(2); yield Buffer.from('b'); }
-      await serving(echo, async (url) => log(await (await fetch(url, { method: 'POST', body: parts(), duplex: 'half' })).text()));`,
+      await withServer(echo, async (url) => log(await (await fetch(url, { method: 'POST', body: parts(), duplex: 'half' })).text()));`,
     'fetch streams the response body': `
-      await serving((_, response) => response.write('event'), async (url) => {
+      await withServer((_, response) => response.write('event'), async (url) => {
         for await (const part of (await fetch(url)).body) { log(part.constructor.name, Buffer.from(part).toString()); break; }
       });`,
     'fetch reads a large response': `
-      await serving((_, response) => response.end(Buffer.alloc(1_000_000)), async (url) => log((await (await fetch(url)).bytes()).length));`,
+      await withServer((_, response) => response.end(Buffer.alloc(1_000_000)), async (url) => log((await (await fetch(url)).bytes()).length));`,
     'fetch follows 302 with GET': createRedirectProgram(302),
     'fetch follows 303 with GET': createRedirectProgram(303),
     'fetch follows 307 with the body': createRedirectProgram(307),
     'fetch honours the redirect modes manual and error': `
-      await serving(redirecting(301), async (url) => {
+      await withServer(redirectHandler(301), async (url) => {
         const response = await fetch(url, { redirect: 'manual' });
         log(response.status, response.headers.get('location'), await response.text());
-        await fetch(url, { redirect: 'error' }).catch(failed);
+        await fetch(url, { redirect: 'error' }).catch(logError);
       });`,
     'fetch gives up after 20 redirects': `
       let requests = 0;
-      await serving((_, response) => response.writeHead(302, { location: '/' + ++requests }).end(), (url) => fetch(url).catch(failed));
+      await withServer((_, response) => response.writeHead(302, { location: '/' + ++requests }).end(), (url) => fetch(url).catch(logError));
       log(requests);`,
     'fetch drops credentials on a cross-origin redirect': `
-      await serving(({ headers }, response) => response.end(headers.authorization + ' ' + headers.other), (there) =>
-        serving((_, response) => response.writeHead(302, { location: there }).end(), async (url) => {
+      await withServer(({ headers }, response) => response.end(headers.authorization + ' ' + headers.other), (there) =>
+        withServer((_, response) => response.writeHead(302, { location: there }).end(), async (url) => {
           log(await (await fetch(url, { headers: { authorization: 'secret', other: 'kept' } })).text());
         }));`,
     'fetch decompresses gzip': createDecompressionProgram('gzip', gzipSync('content')),
@@ -269,31 +269,31 @@ compare(
     'fetch passes an unknown content encoding through': createDecompressionProgram('other', Buffer.from('content')),
     'fetch fails on damaged gzip': createDecompressionProgram('gzip', Buffer.from('no gzip at all')),
     'fetch fails if the connection is refused': `
-      let gone;
-      await serving(hello, (url) => void (gone = url));
-      await fetch(gone).catch(failed);`,
-    'fetch fails if the server hangs up': `await serving(({ socket }) => socket.destroy(), (url) => fetch(url).catch(failed));`,
+      let closedUrl;
+      await withServer(hello, (url) => void (closedUrl = url));
+      await fetch(closedUrl).catch(logError);`,
+    'fetch fails if the server hangs up': `await withServer(({ socket }) => socket.destroy(), (url) => fetch(url).catch(logError));`,
     'fetch fails if the response is truncated': `
-      await serving(({ socket }, response) => response.write('part', () => setTimeout(() => socket.destroy(), 5)), async (url) => {
-        await (await fetch(url)).text().catch(failed);
+      await withServer(({ socket }, response) => response.write('part', () => setTimeout(() => socket.destroy(), 5)), async (url) => {
+        await (await fetch(url)).text().catch(logError);
       });`,
     'fetch can be aborted before and during the response': `
-      await serving(({ url }, response) => url === '/' || response.write('part'), async (url) => {
-        await fetch(url, { signal: AbortSignal.timeout(10) }).catch(failed);
+      await withServer(({ url }, response) => url === '/' || response.write('part'), async (url) => {
+        await fetch(url, { signal: AbortSignal.timeout(10) }).catch(logError);
         const controller = new AbortController();
         const response = await fetch(url + '/part', { signal: controller.signal });
-        const read = response.text().catch(failed);
+        const read = response.text().catch(logError);
         controller.abort();
         await read;
       });`,
     'fetch rejects invalid arguments': `
-      for (const args of [['nonsense'], ['ftp://127.0.0.1/'], ['http://127.0.0.1/', { body: 'x' }]]) await fetch(...args).catch(failed);`,
+      for (const args of [['nonsense'], ['ftp://127.0.0.1/'], ['http://127.0.0.1/', { body: 'x' }]]) await fetch(...args).catch(logError);`,
 
     'a WebSocket exchanges messages and closes': `
-      const server = upgrading((socket) => socket.on('data', (frame) => {
-        socket[frame[0] === 136 ? 'end' : 'write'](Buffer.from([frame[0], frame.length - 6, ...unmasked(frame)]));
+      const server = createWebSocketServer((socket) => socket.on('data', (frame) => {
+        socket[frame[0] === 136 ? 'end' : 'write'](Buffer.from([frame[0], frame.length - 6, ...unmask(frame)]));
       }));
-      await serving(server, async (url) => {
+      await withServer(server, async (url) => {
         const socket = Object.assign(new WebSocket(url.replace('http', 'ws')), { binaryType: 'arraybuffer' });
         socket.onopen = () => log('open', socket.readyState === WebSocket.OPEN);
         await once(socket, 'open');
@@ -306,18 +306,18 @@ compare(
         log(code, reason, wasClean, socket.readyState);
       });`,
     'a WebSocket joins fragments, answers pings, and notices a lost server': `
-      const server = upgrading((socket) => {
+      const server = createWebSocketServer((socket) => {
         socket.write(Buffer.from([1, 1, 97, 128, 1, 98, 137, 1, 112]));
-        socket.once('data', (frame) => (log(frame[0], String(unmasked(frame))), socket.destroy()));
+        socket.once('data', (frame) => (log(frame[0], String(unmask(frame))), socket.destroy()));
       });
-      await serving(server, async (url) => {
+      await withServer(server, async (url) => {
         const socket = new WebSocket(url);
         socket.onmessage = ({ data }) => log(data);
         const { code, wasClean } = await new Promise((done) => (socket.onclose = done));
         log(code, wasClean);
       });`,
     'a WebSocket fails against a plain HTTP server': `
-      await serving(hello, async (url) => {
+      await withServer(hello, async (url) => {
         const socket = new WebSocket(url);
         try { socket.send('early'); } catch ({ name }) { log(name); }
         log((await new Promise((done) => (socket.onerror = done))).type);

@@ -13,7 +13,7 @@ const prelude = `
   import util, { promisify } from 'node:util';
   import zlib from 'node:zlib';
   const { log } = console;
-  const code = async (act) => { try { log(await act()); } catch (e) { log(e.name, e.code); } };
+  const logOutcome = async (act) => { try { log(await act()); } catch (e) { log(e.name, e.code); } };
   const long = Array.from({ length: 20_000 }, (_, n) => n).join();
   // Exports add(a, b).
   const wasm = Buffer.from('0061736d0100000001070160027f7f017f030201000707010361646400000a09010700200020016a0b', 'hex');
@@ -30,7 +30,7 @@ compare(
           `${pack} works synchronously and with a callback`,
           `const packed = await promisify(zlib.${lowerFirst(pack)})('abcabc');
            log(packed, String(zlib.${lowerFirst(unpack)}Sync(packed)));
-           await code(() => promisify(zlib.${lowerFirst(unpack)})(packed.subarray(0, 3)));`,
+           await logOutcome(() => promisify(zlib.${lowerFirst(unpack)})(packed.subarray(0, 3)));`,
         ],
         [
           `${pack} works as a stream`,
@@ -48,31 +48,31 @@ compare(
         log(String(await once(unpack, 'data')));
       }
       pack.close();`,
-    'a damaged stream fails': `await code(() => pipeline(Readable.from(['no gzip']), zlib.createGunzip(), text));`,
+    'a damaged stream fails': `await logOutcome(() => pipeline(Readable.from(['no gzip']), zlib.createGunzip(), text));`,
     'a stream ignores what follows the compressed data': `
       log(await text(zlib.createInflate().end(Buffer.concat([zlib.deflateSync('a'), Buffer.from('rest')]))));`,
-    'decompression honours maxOutputLength': `await code(() => promisify(zlib.gunzip)(zlib.gzipSync(long), { maxOutputLength: 9 }));`,
+    'decompression honours maxOutputLength': `await logOutcome(() => promisify(zlib.gunzip)(zlib.gzipSync(long), { maxOutputLength: 9 }));`,
     'web streams compress': `
       for (const format of ['gzip', 'deflate', 'deflate-raw']) {
         const packed = new Blob([long]).stream().pipeThrough(new CompressionStream(format));
         log(await new Response(packed.pipeThrough(new DecompressionStream(format))).text() === long);
       }
-      await code(() => new CompressionStream('zip'));`,
+      await logOutcome(() => new CompressionStream('zip'));`,
     'WebAssembly is compiled and called': `
       const { instance, module } = await WebAssembly.instantiate(wasm);
       log(instance.exports.add(1, 2), module instanceof WebAssembly.Module, (await WebAssembly.instantiate(await WebAssembly.compile(wasm))).exports.add(3, 4));`,
     'WebAssembly is instantiated from a Response': `
       const response = new Response(wasm, { headers: { 'content-type': 'application/wasm' } });
       log((await WebAssembly.instantiateStreaming(response)).instance.exports.add(5, 6));`,
-    'invalid WebAssembly is rejected': `await code(() => WebAssembly.compile(Buffer.from('no'))); log(WebAssembly.validate(wasm));`,
+    'invalid WebAssembly is rejected': `await logOutcome(() => WebAssembly.compile(Buffer.from('no'))); log(WebAssembly.validate(wasm));`,
     'keys are derived with callbacks': `
       log(await promisify(crypto.pbkdf2)('a', 'b', 2, 4, 'sha256'), await promisify(crypto.scrypt)('a', 'b', 4, { N: 2 }));
       log(await promisify(crypto.hkdf)('sha256', 'a', 'b', 'c', 4), crypto.createSecretKey('a') instanceof crypto.KeyObject);`,
     'digests are computed': `
       log(crypto.hash('sha1', 'a'), crypto.createHmac('md5', 'k').update('a').digest('hex'), await crypto.subtle.digest('SHA-1', Buffer.from('a')));`,
-    'random functions keep to their ranges': `
+    'random functions stay within their ranges': `
       log(crypto.randomInt(5, 6), crypto.randomBytes(3).length, crypto.randomFillSync(Buffer.alloc(4), 4), crypto.randomFillSync(new ArrayBuffer(2)).byteLength);
-      for (const range of [[0], [3, 3], ['a']]) await code(() => crypto.randomInt(...range));`,
+      for (const range of [[0], [3, 3], ['a']]) await logOutcome(() => crypto.randomInt(...range));`,
     'process.env coerces values to strings': `
       process.env.COUNT = 1;
       process.env.NOTHING = undefined;
@@ -92,17 +92,17 @@ compare(
       for (const name of ['homedir', 'tmpdir', 'type', 'release', 'totalmem', 'freemem', 'loadavg', 'endianness', 'hostname']) log(typeof os[name]());
       log(JSON.stringify(os.EOL), os.constants.signals.SIGTERM);`,
     'parseArgs reads the arguments of the simulated process': `
-      const given = process.argv.splice(2, Infinity, '--port', '80');
+      const originalArgs = process.argv.splice(2, Infinity, '--port', '80');
       log(util.parseArgs({ options: { port: { type: 'string' } } }).values);
-      process.argv.splice(2, Infinity, ...given);`,
+      process.argv.splice(2, Infinity, ...originalArgs);`,
     'the console formats values': `
       log('%s %d %j', 'a', 1, { b: [2] }, new Map([[1, new Set([2])]]), Object.create(null), class A {}, 1n, [undefined]);
       log(typeof console.Console);`,
     'errors have causes, codes and classes': `
       const error = new AggregateError([new TypeError('a')], 'b', { cause: 'c' });
       log(error.errors[0].name, error.cause, util.types.isNativeError(error), structuredClone(error.errors[0]) instanceof TypeError);
-      await code(() => assert.deepStrictEqual([1], [2]));
-      await code(() => new URL('nowhere'));
+      await logOutcome(() => assert.deepStrictEqual([1], [2]));
+      await logOutcome(() => new URL('nowhere'));
       await fs.promises.stat('none').catch((e) => log(e instanceof Error, e.errno, util.getSystemErrorName(e.errno), Object.keys(e)));`,
     'a slow writer applies backpressure to its reader': `
       let read = 0;
@@ -110,12 +110,12 @@ compare(
       await pipeline(source, new Writable({ objectMode: true, highWaterMark: 1, write: (n, _, done) => setTimeout(() => done(log(n, read)), 1) }));`,
     'an error destroys each stream of a pipeline': `
       const streams = [Readable.from(['a']), new Transform({ transform: (_, __, done) => setImmediate(done, new RangeError()) }), fs.createWriteStream('a')];
-      await code(() => pipeline(streams));
+      await logOutcome(() => pipeline(streams));
       log(streams.map(({ destroyed }) => destroyed));`,
     'a signal aborts a pipeline': `
-      const held = setTimeout(() => {}, 2_000);
-      await code(() => pipeline(new PassThrough(), new PassThrough().resume(), { signal: AbortSignal.timeout(1) }));
-      clearTimeout(held);`,
+      const keepAliveTimer = setTimeout(() => {}, 2_000);
+      await logOutcome(() => pipeline(new PassThrough(), new PassThrough().resume(), { signal: AbortSignal.timeout(1) }));
+      clearTimeout(keepAliveTimer);`,
     'lines are read from a compressed file': `
       await pipeline(Readable.from(['a\\nb', '\\nc']), zlib.createGzip(), fs.createWriteStream('a.gz'));
       for await (const line of createInterface(fs.createReadStream('a.gz').pipe(zlib.createGunzip()))) log(line);`,

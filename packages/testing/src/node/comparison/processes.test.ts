@@ -68,7 +68,7 @@ compare(
        log(isMainThread, parentPort, await once(worker, 'exit'), worker.threadId);`,
       `for (const message of [workerData, isMainThread, process.argv.slice(2)]) parentPort.postMessage(message);`,
     ),
-    'a thread that throws gives its parent the error': parentAndChild(
+    'an uncaught error in a thread reaches its parent': parentAndChild(
       `const worker = new Worker(other);
        worker.on('error', ({ name, message }) => log(name, message)).on('exit', (code) => log(code));`,
       `setTimeout(() => { throw new RangeError('in the thread'); }, 1);`,
@@ -107,8 +107,8 @@ compare(
        for (const _ of [1, 2, 3, 4]) answers.push(await text(net.connect(port, '127.0.0.1')));
        log(cluster.isPrimary, port === second.port, answers.sort(), Object.keys(cluster.workers).length);
        workers[0].process.kill('SIGKILL');
-       const [gone, ...how] = await once(cluster, 'exit');
-       log(gone === workers[0], how, gone.isDead(), gone.exitedAfterDisconnect);
+       const [exited, ...status] = await once(cluster, 'exit');
+       log(exited === workers[0], status, exited.isDead(), exited.exitedAfterDisconnect);
        log(await once(workers[1].disconnect(), 'exit'), workers[1].exitedAfterDisconnect);`,
       `net.createServer((socket) => socket.end(process.env.NAME + cluster.isWorker)).listen(0, '127.0.0.1');`,
     ),

@@ -10,9 +10,9 @@ const prelude = `
 compare(
   {
     'performance keeps marks and measures, and notifies observers asynchronously': `
-      const brief = (entries) => entries.map(({ entryType, name, startTime, duration, detail }) => [entryType, name, startTime, duration, detail].join()).join(' ');
+      const summarize = (entries) => entries.map(({ entryType, name, startTime, duration, detail }) => [entryType, name, startTime, duration, detail].join()).join(' ');
       performance.mark('b', { startTime: 9, detail: 'late' });
-      const observer = new PerformanceObserver((list, self) => console.log(brief(list.getEntries()), self === observer));
+      const observer = new PerformanceObserver((list, self) => console.log(summarize(list.getEntries()), self === observer));
       observer.observe({ type: 'mark', buffered: true });
       observer.observe({ type: 'measure' });
       console.log(performance.mark('a', { startTime: 2 }) instanceof PerformanceMark);
@@ -22,11 +22,11 @@ compare(
       try { performance.measure('p', 'missing'); } catch ({ name }) { console.log(name); }
       await sleep(20);
       performance.mark('c', { startTime: 1 });
-      console.log(brief(observer.takeRecords()), brief(performance.getEntriesByName('m')));
+      console.log(summarize(observer.takeRecords()), summarize(performance.getEntriesByName('m')));
       observer.disconnect();
       performance.clearMarks('a');
       performance.clearMeasures();
-      console.log(brief(performance.getEntries()));
+      console.log(summarize(performance.getEntries()));
       performance.clearMarks();`,
     'timerify reports calls': `
       const histogram = hooks.createHistogram();

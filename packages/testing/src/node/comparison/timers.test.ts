@@ -5,11 +5,11 @@ const prelude = `
   import { EventEmitter, once } from 'node:events';
   import fs from 'node:fs';
   import timers from 'node:timers';
-  import later, { setTimeout as sleep } from 'node:timers/promises';
+  import timersPromises, { setTimeout as sleep } from 'node:timers/promises';
   import { promisify } from 'node:util';
   import zlib from 'node:zlib';
   const { log } = console;
-  const code = async (act) => { try { log(await act()); } catch (e) { log(e.name, e.code); } };
+  const logOutcome = async (act) => { try { log(await act()); } catch (e) { log(e.name, e.code); } };
   const storage = new AsyncLocalStorage();
 `;
 
@@ -20,12 +20,12 @@ const ASYNC_APIS = {
   setImmediate: 'setImmediate(done)',
   nextTick: 'process.nextTick(done)',
   queueMicrotask: 'queueMicrotask(done)',
-  'a promise of a timer': 'sleep(1).then(done)',
+  'a timer promise': 'sleep(1).then(done)',
   'AbortSignal.timeout': '{ AbortSignal.timeout(1).onabort = done; setTimeout(() => {}, 20); }',
-  'a callback of fs': `fs.writeFile('a', '', done)`,
-  'a failed call of fs': `fs.stat('none', done)`,
-  'a promise of fs': `fs.promises.readdir('.').then(done)`,
-  'a stream of a file': `fs.createWriteStream('a').end('a').on('close', done)`,
+  'an fs callback': `fs.writeFile('a', '', done)`,
+  'a failed fs call': `fs.stat('none', done)`,
+  'an fs promise': `fs.promises.readdir('.').then(done)`,
+  'a file stream': `fs.createWriteStream('a').end('a').on('close', done)`,
   compression: `zlib.gzip('a', done)`,
 };
 
@@ -34,8 +34,8 @@ compare(
     ...Object.fromEntries(
       Object.entries(ASYNC_APIS).map(([name, start]) => [
         `AsyncLocalStorage keeps the store of each caller through ${name}`,
-        `const ask = (id) => new Promise((resolve) => storage.run(id, (done) => ${start}, () => resolve(storage.getStore())));
-         log(await Promise.all([ask(1), ask(2)]), storage.getStore());`,
+        `const readStore = (id) => new Promise((resolve) => storage.run(id, (done) => ${start}, () => resolve(storage.getStore())));
+         log(await Promise.all([readStore(1), readStore(2)]), storage.getStore());`,
       ]),
     ),
     'a timer that is set outside storage.run has no store': `
@@ -48,7 +48,7 @@ compare(
     'enterWith in one timer does not leak into the next': `
       setTimeout(() => storage.enterWith('first'), 1);
       setTimeout(() => log(storage.getStore()), 1);`,
-    'timers fire in the order of their times': `
+    'timers fire in deadline order': `
       setTimeout(() => log('late'), 20);
       setTimeout((...words) => log(words), 1, 'early', 2);`,
     'timers with equal delays fire in creation order, with microtasks in between': `
@@ -91,23 +91,23 @@ compare(
       setTimeout(log, 1, 'timeout')[Symbol.dispose]();
       setImmediate(log, 'immediate')[Symbol.dispose]();
       log('done');`,
-    'a timer needs a function': `for (const set of [setTimeout, setInterval, setImmediate]) await code(() => set('text', 1));`,
+    'a timer needs a function': `for (const set of [setTimeout, setInterval, setImmediate]) await logOutcome(() => set('text', 1));`,
     'the module has the same timers as the globals': `
       log(timers.setTimeout === setTimeout, timers.promises.setTimeout === sleep, promisify(setTimeout) === sleep);`,
-    'timers/promises resolves with the given value': `log(await sleep(1, 'a'), await later.setImmediate('b'), await later.scheduler.wait(1));`,
+    'timers/promises resolves with the given value': `log(await sleep(1, 'a'), await timersPromises.setImmediate('b'), await timersPromises.scheduler.wait(1));`,
     'timers/promises validates its arguments': `
-      for (const options of [1, { signal: 1 }, { ref: 1 }, { signal: AbortSignal.abort() }]) await code(() => sleep(1, 0, options));`,
+      for (const options of [1, { signal: 1 }, { ref: 1 }, { signal: AbortSignal.abort() }]) await logOutcome(() => sleep(1, 0, options));`,
     'the setInterval async iterator stops when its signal aborts': `
       const controller = new AbortController();
-      await code(async () => { for await (const value of later.setInterval(20, 'tick', controller)) { log(value); controller.abort(); } });`,
+      await logOutcome(async () => { for await (const value of timersPromises.setInterval(20, 'tick', controller)) { log(value); controller.abort(); } });`,
     'AbortSignal.any works with AbortSignal.timeout': `
       const signal = AbortSignal.any([new AbortController().signal, AbortSignal.timeout(1)]);
-      await code(() => sleep(2_000, 0, { signal }));
+      await logOutcome(() => sleep(2_000, 0, { signal }));
       log(signal.reason.name, signal instanceof AbortSignal);`,
     'events.once rejects when its signal aborts': `
-      const held = setTimeout(() => {}, 2_000);
-      await code(() => once(new EventEmitter(), 'never', { signal: AbortSignal.timeout(1) }));
-      clearTimeout(held);`,
+      const keepAliveTimer = setTimeout(() => {}, 2_000);
+      await logOutcome(() => once(new EventEmitter(), 'never', { signal: AbortSignal.timeout(1) }));
+      clearTimeout(keepAliveTimer);`,
     'all clocks advance': `
       const before = [Date.now(), performance.now(), process.hrtime.bigint(), process.uptime(), process.hrtime()];
       await sleep(5);

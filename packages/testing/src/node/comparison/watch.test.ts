@@ -6,26 +6,26 @@ const prelude = `
   import { once } from 'node:events';
   import { relative, join } from 'node:path';
   import { setTimeout as sleep } from 'node:timers/promises';
-  const inTurn = async (...acts) => { for (const act of acts) { act(); await sleep(30); } };`;
+  const runInSequence = async (...acts) => { for (const act of acts) { act(); await sleep(30); } };`;
 
 describe.runIf(process.platform === 'linux')('file watching and globbing on Linux', () => {
   compare(
     {
       'watch reports the entries of a directory': `
         const watcher = fs.watch('.', console.log);
-        await inTurn(
+        await runInSequence(
           () => fs.writeFileSync('a', '1'), () => { fs.appendFileSync('a', '2'); fs.appendFileSync('a', '3'); }, () => fs.chmodSync('a', 0o600),
           () => fs.renameSync('a', 'b'), () => fs.mkdirSync('d'), () => fs.writeFileSync('d/hidden', '1'), () => fs.linkSync('b', 'c'), () => fs.rmSync('b'),
         );
         watcher.close();
         await once(watcher, 'close');
-        await inTurn(() => fs.writeFileSync('late', '1'));`,
+        await runInSequence(() => fs.writeFileSync('late', '1'));`,
       'watch follows a file until it is replaced': `
         try { fs.watch('a'); } catch ({ code, syscall, filename }) { console.log(code, syscall, filename); }
         fs.writeFileSync('a', '1');
         const controller = new AbortController();
         fs.watch('a', { encoding: 'buffer', signal: controller.signal }, console.log).on('close', () => console.log('closed'));
-        await inTurn(() => fs.appendFileSync('a', '2'), () => fs.writeFileSync('b', '3'), () => fs.renameSync('b', 'a'), () => fs.appendFileSync('a', '4'), () => controller.abort());`,
+        await runInSequence(() => fs.appendFileSync('a', '2'), () => fs.writeFileSync('b', '3'), () => fs.renameSync('b', 'a'), () => fs.appendFileSync('a', '4'), () => controller.abort());`,
       'fs.promises.watch reports nested files, and stops when its signal aborts': `
         fs.mkdirSync('d/e', { recursive: true });
         const controller = new AbortController();
@@ -41,7 +41,7 @@ describe.runIf(process.platform === 'linux')('file watching and globbing on Linu
           await once(fs.watchFile('a', () => {}), 'change');
         }
         fs.unwatchFile('a');
-        await inTurn(() => fs.writeFileSync('a', '1'));`,
+        await runInSequence(() => fs.writeFileSync('a', '1'));`,
       'glob finds the same paths as in Node': `
         for (const file of ['a.js', 'b.ts', '.env', 'src/c.js', 'src/1.txt', 'src/deep/d.js', 'src/.hidden/e.js', 'lib/f.js']) {
           fs.mkdirSync(join(file, '..'), { recursive: true });

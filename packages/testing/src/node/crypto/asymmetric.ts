@@ -56,7 +56,7 @@ function importJwk(key: object): KeyObject {
   return crypto.createPrivateKey({ key: key as never, format: 'jwk' });
 }
 
-/** Returns a random scalar and its multiple of the curve's base point. */
+/** Returns a random scalar, and the curve's base point multiplied by that scalar. */
 export function generatePoint(host: Host, curve: string) {
   const found = CURVES.find(([jwk, openSsl]) => curve === jwk || curve === openSsl);
   if (found === undefined) throw new NotSimulated(`A key or signature on the curve ${curve}`, UNSUPPORTED_REASON);

@@ -104,7 +104,7 @@ export function createSubtle(host: Host, pool: ThreadPool): Exports {
         if (parameters.name === 'HMAC') return hmac(key, toBuffer(data)).equals(toBuffer(signature));
         const [hash, options] = getSignatureScheme(parameters, key);
         const isEcdsa = parameters.name === 'ECDSA';
-        // Node throws for an ECDSA signature of the wrong size, where the standard says false.
+        // Node throws for an ECDSA signature of the wrong size, whereas the standard requires returning false.
         if (
           isEcdsa &&
           toBuffer(signature).length !== 2 * Math.ceil(Number(Object(key.algorithm).namedCurve.slice(2)) / 8)

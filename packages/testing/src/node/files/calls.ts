@@ -32,7 +32,8 @@ import type { Kernel, Target } from './kernel.ts';
 import { createDirent, createStats, Dir } from './stats.ts';
 
 /**
- * A call in progress. Yielding a disk operation resumes it with the result, or with undefined in a synchronous call.
+ * A call in progress. After yielding a disk operation, the generator resumes with that operation's result, or with
+ * undefined in a synchronous call.
  */
 export type Steps<T = void> = Generator<DiskOperation | undefined, T, DiskResult | undefined>;
 

@@ -78,7 +78,7 @@ describe('a power loss', () => {
     expect(outcomes).toEqual(expect.arrayContaining(['<old>', '<>', '<new>']));
   });
 
-  it('keeps or loses each sector that was written inside a file, in any order', async () => {
+  it('keeps or loses each overwritten sector independently', async () => {
     const before = `
       fs.writeFileSync('a', 'o'.repeat(1_536), { flush: true });
       sync('.');
@@ -99,7 +99,7 @@ describe('a power loss', () => {
     expect(await collectOutcomes(before, after)).toEqual(['d,d/a,d/b', 'e,e/a,e/b']);
   });
 
-  it('leaves a program file that a rename replaced with either its old or its new content', async () => {
+  it('leaves either the old or the new content after a rename over a program file', async () => {
     const before = `fs.writeFileSync('next', 'new', { flush: true }); fs.renameSync('next', 'config');`;
     expect(await collectOutcomes(before, `text('config')`)).toEqual(['new', 'own']);
   });

@@ -24,7 +24,7 @@ export interface Status extends Attributes {
   readonly nlink: number;
 }
 
-/** Gets the absolute path of each entry that changes. An entry that a rename replaces counts as removed. */
+/** Receives the absolute path of each entry that changes. An entry that a rename replaces counts as removed. */
 export type ChangeListener = (change: 'create' | 'modify' | 'move' | 'remove', path: string) => void;
 
 /** The listeners of all processes that share a disk. */
@@ -38,7 +38,7 @@ interface OpenFile {
 
 /**
  * The file system calls of one process, as Linux performs them for root. Each call takes effect immediately. Written
- * bytes survive a power loss once their file is synced, and directory changes once a directory is synced.
+ * bytes survive a power loss once their file is synced. Changes to directories survive once any directory is synced.
  */
 export class Kernel {
   /** Reports file operations to the tracer. It must be set before each call on the program's behalf. */
@@ -174,8 +174,8 @@ export class Kernel {
   }
 
   /**
-   * `submitted` is the result of the operation from `createSyncOperation`, if the caller has already waited for it. The sync is
-   * executed again, because the file may have been renamed meanwhile.
+   * Syncs a descriptor. `earlierResult` is the result of the operation from `createSyncOperation`, if the caller has
+   * already waited for it. The sync is executed again, because the file may have been renamed meanwhile.
    */
   sync(fd: number, submitted?: DiskResult): void {
     const { entry } = this.#get(fd, 'fsync');
