@@ -1,4 +1,4 @@
-/** Tests each of the limits that bound a member's memory at its boundary. */
+/** Boundary tests for the limits that bound a member's memory. */
 import { utf8 } from '@polder/core';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { parseLinkRules } from './api/http/faults.ts';
@@ -25,8 +25,8 @@ test.each<[name: string, max: number, attempt: (size: number) => unknown, error:
   ['the drop rate of a link', 1, (dropRate) => parseRules([{ ...RULE, mode: 'drop', dropRate }]), /dropRate/],
   ['bytes of a JSON request', 100, (bytes) => split(`{${' '.repeat(bytes - 2)}}`, 100), /100 bytes/],
   ['values in a JSON request', 50_000, (count) => split(`{"a":[${'0,'.repeat(count - 2)}0]}`, MIB), /50000 values/],
-  ['bytes of a piece to send', 64 * MIB, (bytes) => new CopySource(1, [new Uint8Array(bytes)]), /failed to copy/],
-  ['bytes of a piece to receive', 64 * MIB, announcePiece, /too long/],
+  ['bytes of a sent chunk', 64 * MIB, (bytes) => new CopySource(1, [new Uint8Array(bytes)]), /failed to copy/],
+  ['bytes of a received chunk', 64 * MIB, announcePiece, /too long/],
 ])('%s: %i is accepted, and one more is rejected', (_, max, attempt, error) => {
   expect(() => attempt(max)).not.toThrow();
   expect(() => attempt(max + 1)).toThrow(error);

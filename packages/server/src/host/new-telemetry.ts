@@ -1,4 +1,4 @@
-/** Creates a member's telemetry. `host` returns undefined until the host exists. */
+/** Creates a member's telemetry. `getHost` returns undefined until the host exists. */
 import { defined } from '@polder/core';
 import type { Host } from './host.ts';
 import { memberId64 } from './membership/cluster-members.ts';
@@ -15,7 +15,7 @@ export function newTelemetry(
     get member() {
       return (host()?.options.self ?? self).id;
     },
-    status: () => defined(host(), 'it is asked once there is a member').status(),
+    status: () => defined(host(), 'the status is read only after the host exists').status(),
     // Telemetry may call this before the host exists, while a slow disk is still opening.
     peers: () => {
       const { tcp = null, clusterMembers } = host() ?? {};

@@ -14,7 +14,10 @@ export function repairingError(): OperationError {
   return new OperationError('NoLeader', 'notApplied', message);
 }
 
-/** Returns why the driver has rejected a request with `NoLeader`, or null if there really is no leader. */
+/**
+ * Returns an error that explains why the driver rejected a request with `NoLeader`, or null if there really is no
+ * leader.
+ */
 export function findNotServingError({ isRepairing, isDiskStalled }: DriverStatus): OperationError | null {
   if (isRepairing) return repairingError();
   if (!isDiskStalled) return null;

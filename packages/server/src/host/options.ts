@@ -42,7 +42,7 @@ import { createSigner, type SigningKeys } from './signatures.ts';
 export interface EmbeddedOptions {
   /** Name of the cluster. Members of other clusters are rejected. Default: "polder". */
   readonly cluster?: string;
-  /** Directory for log and snapshots. Default: they are in memory and lost when the member stops. */
+  /** Directory for the log and snapshots. Default: they are kept in memory and lost when the member stops. */
   readonly dataDirectory?: string;
   /**
    * Start a member that will be added to a running cluster with `membership.add`. `members` must contain this member,
@@ -51,13 +51,14 @@ export interface EmbeddedOptions {
    */
   readonly join?: boolean;
   /**
-   * Let a member of `startMember` whose log is damaged or whose directory is lost rejoin as a new member, under the same
-   * name and address (docs/MEMBERSHIP.md). The first start of a cluster then needs all listed members. Default: off.
+   * If this member's log is damaged or its directory is lost, let it rejoin as a new member under the same name and
+   * address (docs/MEMBERSHIP.md). Only for `startMember`. The first start of a cluster then needs all listed members.
+   * Default: off.
    */
   readonly autoReplace?: boolean;
   /**
-   * Like `autoReplace`, for a member that is known to belong to a cluster: it never bootstraps a new one on an empty
-   * directory.
+   * Like `autoReplace`, but for a member that is known to belong to a cluster: the member never bootstraps a new
+   * cluster from an empty directory.
    */
   readonly replace?: boolean;
   /**
@@ -82,7 +83,7 @@ export interface EmbeddedOptions {
   readonly peerTls?: PeerTlsFiles;
   /**
    * Where to listen for other members, such as `['http://0.0.0.0:2380']`, if that differs from the `peerHost` and
-   * `peerPort` that they connect to: behind NAT, in a container, or with several networks. With `peerTls` write https.
+   * `peerPort` that they connect to: behind NAT, in a container, or with several networks. With `peerTls`, use https.
    */
   readonly listenPeerUrls?: readonly string[];
   /** Election and heartbeat timing, and the timeout of proposals. */
@@ -120,11 +121,11 @@ export interface MemberEnvironment {
   /** Minimum time between two replacements of one member. The leader's setting applies. Default: an hour. */
   readonly replacementIntervalMs?: number;
   /**
-   * Closes a member whose startup is still waiting for peers. `startMember` then throws `Stopped`, or returns the
-   * closed member.
+   * Aborting this signal closes a member whose startup is still waiting for peers. `startMember` then throws `Stopped`,
+   * or returns the closed member.
    */
   readonly signal?: AbortSignal;
-  /** Thresholds that tests lower, so that they need to write little data. */
+  /** Thresholds that tests lower in order to reach them with little data. */
   readonly sizes?: Pick<
     AnyDriverOptions,
     'snapshotEntries' | 'snapshotBytes' | 'trailingEntries' | 'trailingBytes' | 'segmentBytes' | 'checkpoints'
@@ -145,6 +146,7 @@ export interface ResolvedOptions extends EmbeddedOptions {
 /** Members must replicate the same kind of state and skip the same entries. Other peers are rejected. */
 export type HostOptions = ResolvedOptions & {
   readonly state: StateKind;
+  /** Indexes of the log entries to skip. */
   readonly skips?: readonly number[];
   readonly recover?: boolean | string | undefined;
 };
@@ -202,7 +204,7 @@ const OPTIONS: KindsOf<EmbeddedOptions & Placement> = {
   eventLog: fields<EventLogOptions>({ file: TEXT, maxBytes: BYTE_COUNT }, 'file'),
   logTo: kind(
     (value) => typeof (value as { write?: unknown } | null)?.write === 'function',
-    'an object with a function write',
+    'an object with a write method',
   ),
   logLevel: oneOf('trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent'),
 };
@@ -213,9 +215,9 @@ const DEFAULT_NAME = 'm1';
 const SINGLE_MEMBER_TIMING: Partial<RaftTiming> = { electionTimeoutUs: 100_000, electionSpreadUs: 0 };
 
 /**
- * Validates the options and fills in defaults. `extraKinds` describes the options of this kind of member, and
- * `required` lists the required ones. Throws `InvalidOptions`, `UnknownMember`, `InvalidMembers`, `NoPeerAddress`,
- * `NeedsRaft` or `InvalidCertificate`.
+ * Validates the options and fills in defaults. `extraValidators` checks the options that are specific to this type of
+ * member, and `required` names the mandatory options. Throws `InvalidOptions`, `UnknownMember`, `InvalidMembers`,
+ * `NoPeerAddress`, `NeedsRaft` or `InvalidCertificate`.
  */
 export function resolveOptions(
   options: EmbeddedOptions & Placement,
@@ -235,11 +237,11 @@ export function resolveOptions(
   const isUnique = (key: 'id' | 'name'): boolean =>
     new Set(members.map((member) => member[key])).size === members.length;
   if (!isUnique('id') || !isUnique('name') || members.some(({ id }) => !Number.isSafeInteger(id) || id < 1)) {
-    throw new PolderError('InvalidMembers', `Each member needs a unique name and a unique id from 1 on: ${names}.`);
+    throw new PolderError('InvalidMembers', `Each member needs a unique name and a unique id of at least 1: ${names}.`);
   }
   const withoutPeerPort = members.find(({ peerPort }) => peerPort === undefined);
   if (members.length > 1 && options.network === undefined && withoutPeerPort !== undefined) {
-    const message = `Member ${withoutPeerPort.name} has no peerPort. Give each member one, or connect all of them by the same LocalNetwork.`;
+    const message = `Member ${withoutPeerPort.name} has no peerPort. Give each member one, or connect all of them to the same LocalNetwork.`;
     throw new PolderError('NoPeerAddress', message);
   }
   const { signs } = protocolOf(options.consensus);
@@ -278,7 +280,7 @@ function createPbftSigner(
   if (members.length > MAX_PBFT_MEMBERS) {
     throw new PolderError(
       'InvalidMembers',
-      `PBFT has at most ${MAX_PBFT_MEMBERS} members. The member was not started.`,
+      `PBFT supports at most ${MAX_PBFT_MEMBERS} members. The member was not started.`,
     );
   }
   if (signing !== undefined) return createSigner(signing, self, members);

@@ -52,7 +52,7 @@ function advance(ms: number): void {
 
 beforeEach(() => start(3));
 
-it('a member that hears nobody is cut off after an election timeout', () => {
+it('a member that hears from no peer is cut off after an election timeout', () => {
   [senders, responders] = [[], []];
   advance(1_000);
   expect(monitor.isCutOff).toBe(false);
@@ -81,7 +81,7 @@ it('a member that has not been added reports that it is waiting', () => {
   expect(cutOffReason).toContain('waits to be added');
 });
 
-it('a member that is cut off together with its leader notices it', () => {
+it('a member detects that it is cut off together with its leader', () => {
   start(5);
   expect(monitor.isCutOff).toBe(false);
   responders = [2];
@@ -115,7 +115,7 @@ it('silence while this process was paused does not count', () => {
   expect(monitor.isCutOff).toBe(false);
 });
 
-it('a follower in a cluster of three probes nobody while it hears its leader', () => {
+it('a follower in a cluster of three sends no probes while it hears from its leader', () => {
   expect([...probedPeers]).toEqual([]);
 });
 
@@ -128,7 +128,7 @@ it('a member that has just started waits for the others for one proposal timeout
   expect(monitor.isCutOff).toBe(true);
 });
 
-it('a member that finds no leader after its start reports that once an election should have ended', () => {
+it('a member reports a missing leader after startup once an election should have finished', () => {
   start(3, 0);
   [leader, senders, responders] = [0, [], []];
   advance(3_000);
@@ -139,7 +139,7 @@ it('a member that finds no leader after its start reports that once an election 
   expect(monitor.isAlone).toBe(false);
 });
 
-it('a member that hears a majority gives it time for a second election', () => {
+it('a member that hears from a majority allows time for a second election', () => {
   start(3, 0);
   [leader, senders] = [0, [2]];
   advance(6_000);

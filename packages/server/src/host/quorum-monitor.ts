@@ -73,7 +73,7 @@ export class QuorumMonitor {
     if (this.#options.status().leader !== 0) return false;
     const nowMs = this.#nowMs();
     const leaderlessMs = nowMs - Math.max(this.#lastLeaderMs, this.#startedMs);
-    // The only voter always elects itself eventually, so give it the whole grace period.
+    // A sole voter always elects itself eventually, so give it the whole grace period.
     if (this.#votingSets.every((voters) => voters.length === 1 && voters[0] === this.#options.member)) {
       if (leaderlessMs <= this.#gracePeriodMs) return false;
     }
@@ -82,7 +82,10 @@ export class QuorumMonitor {
     return leaderlessMs > elections * TIMEOUTS_WITHOUT_LEADER * this.#electionTimeoutMs;
   }
 
-  /** Called when the log is loaded, which may take long. If `hasPeers`, it polls until `stop` is called. */
+  /**
+   * Called once the log has loaded, which may take a long time. If `hasPeers`, the monitor polls until `stop` is
+   * called.
+   */
   start(hasPeers: boolean): void {
     this.#lastPollMs = this.#nowMs();
     this.#startedMs = this.#lastPollMs;
@@ -147,7 +150,7 @@ export class QuorumMonitor {
 
   #hasHeardMajoritySince(sinceMs: number): boolean {
     const isHeard = (id: number): boolean => this.#hasHeardSince(id, sinceMs);
-    // A member that waits to be added knows no voters.
+    // A member that is waiting to be added knows no voters.
     return this.#votingSets.every((voters) => voters.length === 0 || 2 * voters.filter(isHeard).length > voters.length);
   }
 

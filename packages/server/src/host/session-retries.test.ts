@@ -19,7 +19,7 @@ test.each([
   await expect(retryUntilSettled(attempt, { signal: stop.signal })).rejects.toMatchObject({ code: 'Aborted', outcome });
 });
 
-test('a retry that is aborted before it is sent does not hide that an earlier attempt may have been applied', async () => {
+test('aborting an unsent retry reports an unknown outcome, since an earlier attempt may have applied', async () => {
   const signal = AbortSignal.abort();
   const retry = retryUntilSettled(() => Promise.reject(abortError(signal, false)), { signal }, true);
   await expect(retry).rejects.toMatchObject({ code: 'Aborted', outcome: 'unknown' });

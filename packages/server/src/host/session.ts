@@ -49,7 +49,7 @@ const isToken = (value: unknown, id: RegExp): boolean => {
   return typeof given === 'string' && id.test(given) && Number.isSafeInteger(settled) && Number(settled) >= 0;
 };
 
-/** Returns the validator for tokens whose id matches the pattern `id`. */
+/** Returns the validator for tokens whose id matches `idPattern`. */
 export function tokenValidator(id: RegExp): Kind {
   return kind((value) => isToken(value, id), 'the `token` of such a session');
 }
@@ -88,7 +88,7 @@ export class Sequence {
     const endMs = performance.now() + (options.timeoutMs ?? DEFAULT_TIMEOUT_MS);
     const earlierDone = waitForEarlier(this.#previousOperations, options);
     const result = earlierDone.then(() => this.#runNext(attempt, { ...options, timeoutMs: endMs - performance.now() }));
-    // Keep no results here. Otherwise each promise would keep all earlier ones in memory.
+    // Discard the results here. Otherwise each promise would keep all earlier results in memory.
     this.#previousOperations = Promise.allSettled([this.#previousOperations, result]).then(() => undefined);
     return result;
   }
@@ -136,8 +136,8 @@ export class Sequence {
 }
 
 /**
- * Resolves once all earlier operations have an outcome. Throws `Aborted` or `Timeout`; the operation was then not
- * started, unless it is a retry.
+ * Resolves once all earlier operations have an outcome. Throws `Aborted` or `Timeout`, in which case the operation was
+ * never started, unless it is a retry.
  */
 function waitForEarlier(
   earlierOperations: Promise<unknown>,
@@ -148,7 +148,7 @@ function waitForEarlier(
   return new Promise((resolve, reject) => {
     const onEnd = (): void => {
       const message =
-        'The operation timed out while it waited for earlier ones of its session, so nothing was changed. Try again.';
+        'The operation timed out while waiting for earlier operations of its session, so nothing was changed. Try again.';
       const timedOut = retry ? timeoutError() : new OperationError('Timeout', 'notApplied', message);
       reject(signal?.aborted === true ? abortError(signal, retry) : timedOut);
     };
@@ -221,13 +221,13 @@ function asUnknown(error: OperationError, signal: AbortSignal | undefined): Oper
 export function sequenceReusedError(): OperationError {
   const message =
     'Another operation of this session has the same number, so nothing was changed. Only one holder may use a session at ' +
-    'a time, and must first retry the operation without an outcome.';
+    'a time, and must first retry any operation whose outcome is unknown.';
   return new OperationError('SessionMisused', 'notApplied', message);
 }
 
 /**
- * The error for an operation after which another holder has continued the session. Its outcome is unknown, because only
- * a session's last operation is recorded.
+ * The error for an operation that a later operation of another holder has overtaken. The outcome is unknown, because
+ * only a session's last operation is recorded.
  */
 export function overtakenError(): OperationError {
   const message =

@@ -18,12 +18,12 @@ export interface SigningKeys {
 type Signing = Pick<Signer, 'sign' | 'verify'>;
 
 const KEYGEN_HINT =
-  'Create one with: openssl genpkey -algorithm ed25519 -out m1.key; its public half: openssl pkey -in m1.key -pubout';
+  'Create one with: openssl genpkey -algorithm ed25519 -out m1.key; its public key: openssl pkey -in m1.key -pubout';
 const SELF_TEST_MESSAGE = Buffer.from('polder');
 const SIGNATURE_BYTES = 64;
 /**
- * Size of the signature cache. It exceeds the number of votes that a view change resends, which covers every batch
- * since the last checkpoint.
+ * Size of the signature cache. It must hold all votes that a view change resends: those for every batch since the last
+ * checkpoint.
  */
 const MAX_CACHED_SIGNATURES = 16_384;
 

@@ -37,7 +37,7 @@ export class MemberTelemetry {
   readonly progress: Progress;
   readonly requests: RequestMetrics;
   readonly events: DriverEvents;
-  /** Provides the measured file system for the disk. */
+  /** Provides the instrumented file system that the disk uses. */
   readonly disk: DiskMeter;
   readonly #options: MemberTelemetryOptions;
   /** Durations of the store's commits, or null if the store is in memory. */
@@ -96,7 +96,7 @@ export class MemberTelemetry {
     out.counter('etcd_server_read_indexes_failed_total', 'Linearizable reads that failed here.', failed.read);
     out.counter(
       'etcd_server_slow_apply_total',
-      'Runs of entries that took over 100 ms to apply.',
+      'Batches of entries that took over 100 ms to apply.',
       progress.slowApplies,
     );
     out.histogram(

@@ -40,10 +40,10 @@ export class DriverEvents {
         this.#counts.stalls++;
         return this.#logger.warn(
           { code: 'DiskStalled' },
-          'the disk has stalled: a write does not complete, or waits for space',
+          'the disk has stalled: a write is not completing, or is waiting for space',
         );
       case 'diskResumed':
-        return this.#logger.info('the disk completes writes again');
+        return this.#logger.info('the disk is completing writes again');
       case 'damageFound':
         return this.#onDamageFound(event);
       case 'repaired':
@@ -54,7 +54,7 @@ export class DriverEvents {
         this.#counts.repairs++;
         return this.#logger.warn(
           { code: 'StoreRepaired' },
-          'the store was missing, and is rebuilt from the log; check the disk',
+          'the store was missing, and is being rebuilt from the log; check the disk',
         );
       case 'chunkSent':
         return this.#onChunkSent(event, getMemberName);
@@ -71,12 +71,12 @@ export class DriverEvents {
 
   #onDamageFound({ code, message, repairs }: EventOf<'damageFound'>): void {
     this.#counts.damages++;
-    // `repairs` says whether a repair follows. Without one, the member stops and logs the error itself. Only the
-    // message of `CorruptStore` is logged, because the advice in the others does not apply during a repair.
+    // If no repair follows, the member stops and logs the error itself. Only the message of `CorruptStore` is logged,
+    // because the advice in the other errors' messages does not apply during a repair.
     if (repairs)
       this.#logger.error(
         { code, ...(code === 'CorruptStore' && { cause: message }) },
-        'the data is damaged; this member serves nobody until it has repaired it from the leader',
+        'the data is damaged; this member serves no requests until the data is repaired from the leader',
       );
   }
 
@@ -120,9 +120,9 @@ export class DriverEvents {
     out.counter('polder_store_damages_total', 'Times that this member has found its data damaged.', damages);
     out.counter('polder_store_repairs_total', 'Completed repairs.', repairs);
     out.gauge('polder_snapshots_sending', 'Snapshots that are being sent to peers.', this.#outgoingTransfers.size);
-    out.counter('polder_snapshots_sent_total', 'Snapshots that were sent to their end.', sent);
+    out.counter('polder_snapshots_sent_total', 'Snapshots that were sent in full.', sent);
     out.counter('polder_snapshots_abandoned_total', 'Transfers that ended before the last chunk.', abandoned);
-    out.counter('polder_snapshots_installed_total', 'Snapshots of a leader that replaced the state.', installed);
+    out.counter('polder_snapshots_installed_total', 'Snapshots installed from a leader.', installed);
     out.counter('polder_snapshot_sent_bytes_total', 'Bytes of snapshots sent to peers.', sentBytes);
     out.counter('polder_snapshot_received_bytes_total', 'Bytes of snapshots received.', receivedBytes);
   }

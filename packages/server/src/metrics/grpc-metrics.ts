@@ -132,7 +132,10 @@ function methodLabels(path: string, { type }: MethodMetrics): Labels {
   };
 }
 
-/** Returns the counts by code. `OK` is always included, so that its series exists; others only if they occurred. */
+/**
+ * Returns the counts by code. `OK` is always included, so that its series exists. Other codes are included only if they
+ * have occurred.
+ */
 function endedByCode(labels: Labels, method: MethodMetrics): (readonly [Labels, number])[] {
   return CODES.map((code, i) => [{ ...labels, grpc_code: code }, method.endedByCode[i] as number] as const).filter(
     ([, count], i) => i === 0 || count > 0,

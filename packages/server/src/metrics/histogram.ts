@@ -10,7 +10,7 @@ export class Histogram {
   constructor(bounds: readonly number[]) {
     assert(
       bounds.every((bound, i) => i === 0 || bound > (bounds[i - 1] as number)),
-      'bounds ascend',
+      'bounds are in ascending order',
     );
     this.bounds = bounds;
     this.#counts = new Float64Array(bounds.length + 1);
@@ -24,7 +24,7 @@ export class Histogram {
     this.count++;
   }
 
-  /** Returns for each bound how many observations were at or below it. */
+  /** Returns the number of observations at or below each bound. */
   cumulative(): number[] {
     let total = 0;
     return this.bounds.map((_, bucket) => {

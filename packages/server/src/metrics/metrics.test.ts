@@ -77,7 +77,7 @@ const sumSamples = (name: string, labels: Readonly<Record<string, string>> = {})
 
 describe('the metrics that etcd’s dashboard and alerts use, after a light load', () => {
   it.each(DASHBOARD_SERIES.concat(LEGACY_SERIES))(
-    '$name is a $type, trend: $moves',
+    '$name is a $type, trend: $trend',
     ({ name, type, trend, labels }: Series) => {
       const found = getMetric(name);
       expect(found.type).toBe(type);

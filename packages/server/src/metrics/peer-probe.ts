@@ -12,8 +12,8 @@ export interface ProbedPeer {
 }
 
 /**
- * Measures round-trip times to peers with a TCP handshake. This includes the network and the peer's kernel, but not its
- * process. A peer that does not respond is not counted.
+ * Measures round-trip times to peers with a TCP handshake. The time includes the network and the peer's kernel, but not
+ * the peer's process. A peer that does not respond is not counted.
  */
 export class PeerProbe {
   readonly #peers: () => readonly ProbedPeer[];

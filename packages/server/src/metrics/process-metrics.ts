@@ -19,7 +19,7 @@ export const processMetrics: MetricSource = (out) => {
   out.gauge('nodejs_heap_size_used_bytes', 'The part of the JavaScript heap that is in use.', heapUsed);
   out.counter(
     'polder_event_loop_busy_seconds_total',
-    'Time in which the event loop was busy. Near 1 per second, all requests wait.',
+    'Time in which the event loop was busy. A rate near 1 means that all requests are delayed.',
     performance.eventLoopUtilization().active / 1_000,
   );
   const used = countOpenFiles();

@@ -140,7 +140,7 @@ describe('the progress of a leader’s log', () => {
     expect(progress.replicated.position).toBe(1);
   });
 
-  it('does not count an entry as durable if it was replaced while it was written', () => {
+  it('does not count an entry as durable if it was replaced while being written', () => {
     const { progress, advanceMs } = createMember();
     progress.onAppended(5);
     progress.onWriting();

@@ -9,6 +9,7 @@ import { endProposalSpan, type ProposalSpan, startProposalSpan } from './tracing
 
 /** Notified when a call starts and when it ends. */
 export interface CallObserver<Value> {
+  /** Called when the call starts. */
   asked(id: number): void;
   done(id: number, value: Value): void;
   failed(id: number, code: string): void;
@@ -40,11 +41,14 @@ interface Outcome {
 
 /** Measures every request from its arrival to its response. */
 export class RequestMetrics {
+  /** Request durations, by kind. */
   readonly seconds: Readonly<Record<RequestKind, Histogram>> = {
     proposal: new Histogram(REQUEST_SECONDS),
     read: new Histogram(REQUEST_SECONDS),
   };
+  /** Number of failed requests, by kind. */
   readonly failed: Record<RequestKind, number> = { proposal: 0, read: 0 };
+  /** Number of requests in flight, by kind. */
   readonly waiting: Record<RequestKind, number> = { proposal: 0, read: 0 };
   readonly #options: RequestsOptions;
   readonly #slowThresholdUs: number;

@@ -5,7 +5,7 @@ const LINES_PER_SECOND = 10;
 
 export interface SlowRequest {
   readonly kind: 'proposal' | 'read';
-  /** `done`, or the reason of the failure. */
+  /** `done`, or the reason for the failure. */
   readonly outcome: string;
   readonly totalMs: number;
   /** For proposals: how long each phase took after the previous one. The sum is the total. */
@@ -13,7 +13,7 @@ export interface SlowRequest {
   readonly index?: number;
   readonly term: number;
   readonly role: string;
-  /** Progress of this member. For a request that timed out, it shows what the request waited for. */
+  /** This member's log positions. For a request that timed out, they show what the request was waiting for. */
   readonly appliedIndex: number;
   readonly committedIndex: number;
   readonly durableIndex: number;

@@ -48,7 +48,7 @@ async function waitForSpan(exporter: InMemorySpanExporter): Promise<ReadableSpan
     await new Promise((resolve) => setImmediate(resolve));
   }
   const [span, ...others] = exporter.getFinishedSpans();
-  if (span === undefined || others.length > 0) throw new Error(`one put makes one span, not ${others.length + 1}`);
+  if (span === undefined || others.length > 0) throw new Error(`expected one span per put, but got ${others.length + 1}`);
   return span;
 }
 
@@ -78,7 +78,7 @@ const eventNames = (span: ReadableSpan): string[] => span.events.map(({ name }) 
 const eventTime = (span: ReadableSpan, name: string): number =>
   microseconds(span.events.find((event) => event.name === name)?.time ?? [0, 0]);
 
-describe('with OpenTelemetry’s SDK, a put', () => {
+describe('with OpenTelemetry’s SDK', () => {
   it('a put on the leader has a span with seven events in order', async () => {
     const { span, member } = await tracePut('leader');
     expect(span.name).toBe('polder.propose');
@@ -149,7 +149,7 @@ describe('tracing a put in an embedding process', () => {
 describe('without an SDK', () => {
   it('a proposal creates no span, and does not even read the clock', () => {
     const wallMs = (): number => {
-      throw new Error('asked for the time');
+      throw new Error('unexpected clock read');
     };
     expect(startProposalSpan(wallMs)).toBeNull();
   });

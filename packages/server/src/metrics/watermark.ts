@@ -1,4 +1,4 @@
-/** Size of the ring buffer, which holds one record each time the position advances. */
+/** Size of the ring buffer, which gains one record each time the position advances. */
 const CAPACITY = 8192;
 /** Advances that are closer together than this belong to the same tick and are merged. */
 const MERGE_WINDOW_US = 20;
@@ -18,6 +18,7 @@ export class Watermark {
     return this.#next === this.#oldest ? 0 : (this.#positions[(this.#next - 1) % CAPACITY] as number);
   }
 
+  /** Records that `position` was reached at `nowUs`. */
   reach(position: number, nowUs: number): void {
     if (this.#next > this.#oldest) {
       const last = (this.#next - 1) % CAPACITY;

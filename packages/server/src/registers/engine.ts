@@ -79,7 +79,7 @@ export class RegistersEngine {
     });
   }
 
-  /** Resolves when the log is read. Throws the errors of `FileDisk.open`, `CorruptLog` and `DiskError`. */
+  /** Resolves once the log has been read. Throws the errors of `FileDisk.open`, `CorruptLog` and `DiskError`. */
   static async open(memberHost: MemberHost, options: EngineOptions): Promise<RegistersEngine> {
     const { dataDirectory, cluster, self } = memberHost.options;
     const { fileSystem } = options;

@@ -49,7 +49,7 @@ function adviceFor(code: RegisterErrorCode): string {
     case 'BehindToken':
       return 'This member lacks writes that the session has seen. Try again, or ask the member that served the session before.';
     case 'NotJoined':
-      return 'This member is still joining: it has not heard from enough members within the time limit. Check that they run and can reach it, or raise timeoutMs.';
+      return 'This member is still joining: it has not heard from enough members within the time limit. Check that they are running and can reach it, or raise timeoutMs.';
     case 'ClockDrift':
       return 'The clock of this member differs too much from most others. Set the clock, or use level strong.';
     case 'LevelRefused':
@@ -79,9 +79,9 @@ function adviceFor(code: RegisterErrorCode): string {
     case 'Stopped':
       return 'This member is stopping. Ask another one.';
     case 'NotServed':
-      return 'This member has no registers yet. They follow the members of the cluster: ask another member meanwhile.';
+      return 'This member has no registers yet. It gets them after it joins the cluster. Until then, ask another member.';
     case 'Failed':
-      return 'The registers of this member have failed. Ask another member, and check the log of this one.';
+      return 'The registers of this member have failed. Ask another member, and check the log of this member.';
     case 'NoSpace':
       return 'The quota of this member is used up, or its disk is full. Ask another member, or free disk space.';
     default:

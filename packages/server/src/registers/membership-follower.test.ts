@@ -6,7 +6,7 @@ afterEach(() => void vi.useRealTimers());
 
 /**
  * Creates the `MembershipFollower` of a leader. `members` are the cluster's voters, `voters` are the registers' voters,
- * and `voting` are the ones that have been heard from in the current epoch.
+ * and `voting` lists the registers' voters that have been heard from in the current epoch.
  */
 function createLeader({ members, voters, voting }: Record<'members' | 'voters' | 'voting', number[]>) {
   const configuration = { joint: false, members: members.map((id) => ({ id, votes: true, directory: id - 1 })) };

@@ -17,9 +17,9 @@ const CHECK_EVERY_MS = 250;
 /** Delay before a proposal is retried in the same epoch, because it may have been lost. */
 const RETRY_MS = 2_000;
 const NON_LEADER_DELAY_MS = 5_000;
-/** A voter that has not been heard from this long after an epoch change is considered unresponsive. */
+/** How long after an epoch change a silent voter is considered unresponsive. */
 const SILENT_AFTER_MS = 3_000;
-/** Maximum time for which a membership change waits until the registers have caught up with the previous one. */
+/** Maximum time that a membership change waits for the registers to catch up with the previous change. */
 const MAX_WAIT_MS = 60_000;
 /** From this state-machine version on, the cluster's state includes the members of the registers. */
 const MIN_RULES_VERSION = 2;
@@ -96,8 +96,8 @@ export class MembershipFollower {
   }
 
   /**
-   * Whether this member should propose now. The leader goes first, and the others follow later in case its registers
-   * have failed. Only the first proposal counts.
+   * Whether this member should propose now. The leader proposes first. Other members propose after a delay, in case the
+   * leader's registers have failed. Only the first proposal counts.
    */
   #shouldPropose(): boolean {
     const nowMs = performance.now();

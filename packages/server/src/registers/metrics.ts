@@ -15,6 +15,7 @@ interface RegistersSample {
 
 /** Measures one request. Exactly one of these methods is called when the request ends. */
 export interface RequestMeter {
+  /** Records a success. `level` is the consistency level at which the request was served. */
   answered(level: Level): void;
   failed(outcome: 'notApplied' | 'unknown'): void;
 }
@@ -76,8 +77,8 @@ function writeStatus({ counters, stalenessMs, ...status }: HostStatus, out: Expo
     'Writes kept for members that have not acknowledged them.',
     status.hintBacklog,
   );
-  out.gauge('polder_registers_peers_away', 'Members without a message for at least three seconds.', status.away.length);
-  out.counter('polder_registers_superseded_total', 'Versions that arrived after a later one.', status.superseded);
+  out.gauge('polder_registers_peers_away', 'Peers that have been silent for at least three seconds.', status.away.length);
+  out.counter('polder_registers_superseded_total', 'Versions that arrived after a newer version.', status.superseded);
   out.counter('polder_registers_unknown_outcomes_total', 'Writes with an unknown outcome.', counters.unknownOutcomes);
   out.counter(
     'polder_registers_read_repairs_total',

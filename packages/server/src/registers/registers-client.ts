@@ -54,6 +54,7 @@ export type RegisterWriteOptions = RequestOptions &
 /** A strong range reads each key linearizably, but is not an atomic snapshot. */
 export type RegisterRangeOptions = RegisterReadOptions & { readonly limit?: number };
 
+/** The result of a write or deletion, including how it was served. */
 export interface RegisterWritten extends Service {
   readonly tag: string;
 }
@@ -67,7 +68,7 @@ export interface RegisterRead extends Service {
 
 /** The concurrent values of a key: those that no later write has superseded. */
 export interface RegisterSiblings extends Service {
-  /** The latest value first. */
+  /** The values, newest first. */
   readonly siblings: readonly { readonly value: Uint8Array; readonly tag: string }[];
   /** Pass this to a write or deletion that replaces these values. */
   readonly context: Uint8Array;
@@ -144,7 +145,7 @@ export class RegistersClient {
     checkArgument(TEXT, key, 'key');
     checkArgument(READ_OPTIONS, options, 'options');
     const response = await this.#send({ type: 'read', key, ...parseRequestOptions(options) }, options.signal);
-    assert(response.type === 'read', 'a read is answered as one');
+    assert(response.type === 'read', 'a read request gets a read response');
     const { type: _, tag, ...rest } = response;
     return { ...rest, tag: tag === null ? null : formatTag(tag) };
   }
@@ -155,7 +156,7 @@ export class RegistersClient {
     checkArgument(READ_OPTIONS, options, 'options');
     const terms = parseSiblingOptions(options, options.level);
     const response = await this.#send({ type: 'readSiblings', key, ...terms }, options.signal);
-    assert(response.type === 'siblings', 'siblings are answered as such');
+    assert(response.type === 'siblings', 'a siblings request gets a siblings response');
     const { type: _, siblings, ...rest } = response;
     return { ...rest, siblings: siblings.map(({ value, tag }) => ({ value, tag: formatTag(tag) })) };
   }
@@ -184,7 +185,7 @@ export class RegistersClient {
       { type: 'range', prefix, limit, ...parseRequestOptions(options) },
       options.signal,
     );
-    assert(response.type === 'range', 'a range is answered as one');
+    assert(response.type === 'range', 'a range request gets a range response');
     const { type: _, entries, ...rest } = response;
     return { ...rest, entries: entries.map(({ key, value, tag }) => ({ key, value, tag: formatTag(tag) })) };
   }
@@ -206,7 +207,7 @@ export class RegistersClient {
     const tag: Tag | null = options.tag === undefined ? null : parseTag(options.tag);
     const request = { type: 'write', key, value, tag, ...parseRequestOptions(options) } as const;
     const response = await this.#send(request, options.signal, options.tag);
-    assert(response.type === 'written', 'a write is answered as one');
+    assert(response.type === 'written', 'a write request gets a write response');
     const { type: _, ...rest } = response;
     return { ...rest, tag: formatTag(response.tag) };
   }
@@ -219,7 +220,7 @@ export class RegistersClient {
     if ((terms.level as WeakerLevel) === 'weak')
       throw invalidRequest('siblings must be written at level eventual or causal');
     const response = await this.#send({ type: 'writeSibling', key, value, context, ...terms }, signal);
-    assert(response.type === 'written', 'a write is answered as one');
+    assert(response.type === 'written', 'a write request gets a write response');
     const { type: _, ...rest } = response;
     return { ...rest, tag: formatTag(response.tag) };
   }

@@ -57,7 +57,7 @@ async function expectFailure(pendingCall: Promise<unknown>): Promise<{ status: n
     () => null,
     (reason: unknown) => reason as { code: number; metadata: Metadata },
   );
-  if (error === null) throw new Error('it was to fail');
+  if (error === null) throw new Error('expected the call to fail');
   const [trailer] = error.metadata.get('grpc-status-details-bin');
   const [detail] = trailer === undefined ? [] : decodeDetails((trailer as Buffer).toString('base64'));
   return { status: error.code, failure: detail === undefined ? null : Failure.decode(detail.value) };
@@ -79,7 +79,7 @@ afterAll(async () => {
   await closeMembers();
 });
 
-test('writes, reads, lists and deletes at a level, and names the members that took part', async () => {
+test('writes, reads, lists and deletes at a given level, and reports the members that took part', async () => {
   const terms = { level: 'STRONG' };
   const written = await call(0, 'Write', { key: 'name', value: Buffer.from('taken'), terms });
   expect(written.served.level).toBe('STRONG');
@@ -106,7 +106,7 @@ test('a session token is valid on every member', async () => {
   expect((await call(0, 'Read', { key: 'question' })).served.token).toBeUndefined();
 });
 
-test('keeps siblings if the bucket’s rules say so, and replaces those in the context', async () => {
+test('keeps siblings in a `siblings` bucket, and replaces the values that the context covers', async () => {
   const key = 'carts/a';
   for (const item of ['milk', 'bread'])
     await call(0, 'Write', { key, value: Buffer.from(item), context: Buffer.alloc(0) });

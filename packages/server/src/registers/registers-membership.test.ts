@@ -41,7 +41,7 @@ async function readStrong(member: Member, key: string): Promise<string | null> {
 
 async function waitForRegisterMembers(member: Member, names: readonly string[]): Promise<void> {
   const others = names.filter((name) => name !== member.name).join();
-  await waitFor(`the registers of ${member.name} to move`, () => {
+  await waitFor(`the registers of ${member.name} to adopt the new membership`, () => {
     try {
       const { state, peers } = member.registers.status();
       return state === 'ready' && peers.map(({ name }) => name).join() === others;
@@ -51,7 +51,7 @@ async function waitForRegisterMembers(member: Member, names: readonly string[]):
   });
 }
 
-it('registers follow the members of the cluster, and keep what was written at every level (REG22)', async () => {
+it('registers follow the cluster’s membership, and keep the writes of every level (REG22)', async () => {
   const [one, two, three] = await startRegistersCluster('tcp');
   for (const level of LEVELS) await one.registers.write(level, `by ${level}`, { level });
 

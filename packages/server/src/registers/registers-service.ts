@@ -21,7 +21,7 @@ import { RegisterMetrics } from './metrics.ts';
 import { formatTag } from './tag.ts';
 
 const POLL_MS = 20;
-/** Maximum number of requests that wait for a new member's registers. Further ones fail immediately. */
+/** Maximum number of requests that wait for a new member's registers. Further requests fail immediately. */
 const MAX_HELD_REQUESTS = 1_024;
 
 type SuccessOutcome = Exclude<RegisterOutcome, { type: 'NotApplied' | 'Unknown' }>;
@@ -43,7 +43,7 @@ export interface ServiceOptions extends Omit<EngineOptions, 'network' | 'onAnswe
 
 /**
  * Returns the initial members, which identify the registers, or null if this member is not one of them. The operator's
- * list may omit some, and may name members that joined later.
+ * list may omit some initial members, and may name members that joined later.
  */
 export function findInitialMembers(member: RegistersHostingMember): readonly number[] | null {
   const { options } = member;
@@ -83,7 +83,7 @@ export class RegistersService {
     });
   }
 
-  /** Resolves when the log is read, or when that has failed; see `failure`. */
+  /** Resolves once the log has been read, or once reading it has failed; see `failure`. */
   static async start(
     memberHost: RegistersHostingMember,
     { first, ...options }: ServiceOptions,
@@ -118,8 +118,8 @@ export class RegistersService {
   }
 
   /**
-   * Closes the registers of a member that waits to be added to a cluster. Their data stays on disk, and joins the
-   * cluster with the member.
+   * Closes the registers of a member that is waiting to be added to a cluster. The data stays on disk, and the member
+   * brings it along when it joins.
    */
   async #leave(): Promise<void> {
     const opening = this.#openingEngine;
@@ -202,7 +202,8 @@ export class RegistersService {
   }
 
   /**
-   * Whether this newly added member is still fetching its registers. Its reads would wrongly report keys as missing.
+   * Whether this newly added member is still fetching its registers. Until it has finished, reads would wrongly report
+   * keys as missing.
    */
   get #lacksData(): boolean {
     const status = this.#hasData ? null : this.status();

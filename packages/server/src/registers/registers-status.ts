@@ -21,7 +21,7 @@ export interface RegistersStatus {
   readonly superseded: number;
   /** Number of tombstones that were garbage-collected. */
   readonly collected: number;
-  /** This member has seen every write older than this. It is null if no such bound is known. */
+  /** This member has seen every write older than this many milliseconds. Null if no such bound is known. */
   readonly stalenessMs: number | null;
   readonly malformedFrames: number;
   /** Size of the registers' log on disk. */

@@ -101,7 +101,7 @@ describe('registers', () => {
     await expect(restarted.registers.read('kept')).rejects.toMatchObject({ code: 'Stopped', outcome: 'notApplied' });
   });
 
-  it('the JSON API serves registers, and says if a missing key is in the replicated store', async () => {
+  it('the JSON API serves registers, and reports whether a missing key is in the replicated store', async () => {
     const [one] = await startRegistersCluster('tcp', {
       registers: { buckets: [{ prefix: 'carts/', admits: 'siblings' }] },
     });

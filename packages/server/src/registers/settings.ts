@@ -7,8 +7,8 @@ import { type Bucket, type InitialData, MAX_INITIAL_BYTES, MAX_INITIAL_KEYS } fr
  */
 export interface RegistersSettings {
   /**
-   * Rules for keys with a common prefix. `strong`: only strong writes, so that strong reads miss none. `siblings`:
-   * concurrent values are kept.
+   * Rules for keys with a common prefix. `strong`: only strong writes are accepted, so that strong reads never miss a
+   * write. `siblings`: concurrent values are kept.
    */
   readonly buckets?: readonly Bucket[];
   /** Initial values by key. They are used only at a member's first start with a new directory. */
@@ -39,7 +39,7 @@ function checkInitial(initial: NonNullable<RegistersSettings['initial']>): void 
   const size = entries.reduce((sum, [key, value]) => sum + utf8(key).length + toBytes(value).length, 0);
   if (entries.length > MAX_INITIAL_KEYS || size > MAX_INITIAL_BYTES) {
     throw invalidSettingsError(
-      `initial may have at most ${MAX_INITIAL_KEYS} keys and ${MAX_INITIAL_BYTES} bytes. Write the rest after the start.`,
+      `initial may have at most ${MAX_INITIAL_KEYS} keys and ${MAX_INITIAL_BYTES} bytes. Write the rest after startup.`,
     );
   }
 }

@@ -30,7 +30,7 @@ export class Maintenance {
   readonly #retryAtMs = new Map<Task, number>();
   #scrubbedSlices = 0;
 
-  /** `subprocess` also runs the queries, so a checkpoint runs between two queries and is not blocked by one. */
+  /** `subprocess` also runs the queries, so a checkpoint always runs between queries, and no query can block it. */
   constructor(member: SqliteMember, writes: WriteRouter, subprocess: Subprocess) {
     this.#member = member;
     this.#writes = writes;
@@ -56,7 +56,7 @@ export class Maintenance {
     const onError = (error: unknown): void => {
       // The host reports corruption itself.
       if (closed.aborted || machine?.isUsable !== true) return;
-      logger.warn({ err: error, task }, 'background work on the database failed, and is retried');
+      logger.warn({ err: error, task }, 'background work on the database failed and will be retried');
       this.#retryAtMs.set(task, performance.now() + RETRY_MS);
     };
     this.#running.set(
@@ -67,7 +67,10 @@ export class Maintenance {
     );
   }
 
-  /** Called for each error of a read. If SQLite suspects damage, the whole file is verified without waiting for the scrub. */
+  /**
+   * Called for each read error. If SQLite suspects corruption, the whole file is verified without waiting for the
+   * scrub.
+   */
   onReadError(error: unknown): void {
     const { machine, closed } = this.#member;
     if (machine === null || !isCorruption(error)) return;

@@ -18,6 +18,7 @@ const TRANSIENT_CODES = new Set(['NoLeader', 'NotApplied', 'Unknown', 'CorruptSt
 
 export class SqliteMember {
   readonly host: Hosted['host'];
+  /** The member's public API. */
   readonly replicated: Hosted['member'];
   readonly wake: () => void;
   readonly #closed = new AbortController();

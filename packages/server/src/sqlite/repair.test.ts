@@ -11,7 +11,9 @@ import { SqliteMachine } from './machine/machine.ts';
 const SCHEMA = `create table accounts (note text); insert into accounts values ('balance=1000'); create table others (n); ${numbersCte(5)} insert into others select i from n`;
 const NOTES = 'select note from accounts';
 
-/** Corrupts the file from another process, because closing it in this one would drop the member's POSIX locks. */
+/**
+ * Corrupts the file from another process, because closing the file in this process would drop the member's POSIX locks.
+ */
 function flipBit(path: string): void {
   const program = `const fs = require('node:fs'); const at = fs.readFileSync(process.argv[1]).lastIndexOf('balance=1000');
     if (at < 0) process.exit(1); fs.writeSync(fs.openSync(process.argv[1], 'r+'), '9', at + 8)`;
@@ -37,7 +39,7 @@ describe('a member whose data was damaged while it was stopped fetches the datab
   it.each<[string, (path: string) => void]>([
     ['after a flipped bit', flipBit],
     ['after a write by another program', editWithSqlite],
-    ['if the file is cut off', (path) => truncateSync(path, 4096)],
+    ['if the file is truncated', (path) => truncateSync(path, 4096)],
     ['if the file is gone', (path) => rmSync(path)],
     ['if its state file is damaged', (path) => truncateSync(join(path, '../state'), 20)],
   ])('%s', async (_, damage) => {

@@ -91,7 +91,7 @@ describe('during a deployment', () => {
     expect((await other.execute('select cents, count(*) from paid group by 1')).rows).toEqual([[500, 60]]);
   });
 
-  it('a call succeeds although the leader has not defined it, or has another `version` of the same source', async () => {
+  it('a call succeeds even if the leader lacks the transaction, or has a different `version` of it', async () => {
     const [leader, follower] = await new SqliteCluster().startAll();
     const returning = (value: string) => () => value;
     leader.transaction('versioned', returning('old'), { version: '1' });

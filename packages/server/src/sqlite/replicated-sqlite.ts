@@ -49,14 +49,14 @@ export interface Transaction<Args extends unknown[], Result> {
 
 export interface TransactionOptions {
   /**
-   * The leader runs a call only if its definition has the same version. Default: the function's source text, which does
-   * not cover the functions that it calls.
+   * The leader runs a call only if the leader's definition has the same version. Default: the function's source text,
+   * which does not cover the functions that it calls.
    */
   readonly version?: string;
 }
 
 export interface SqliteReadOptions extends CallOptions {
-  /** Read this member's own data immediately. It may be stale. */
+  /** Read this member's local data immediately. The data may be stale. */
   readonly local?: boolean;
 }
 
@@ -204,7 +204,7 @@ export class ReplicatedSqlite extends HostedMember {
     await this.#rewrite(options, (rewriter) => migrate(this.#member, rewriter, planned));
   }
 
-  /** Like `migrate`, for a folder of `.sql` files as drizzle-kit or Prisma write it. */
+  /** Like `migrate`, but for a folder of `.sql` files, such as those that drizzle-kit or Prisma generate. */
   async migrateFolder(folder: string | URL, options: MigrateOptions = {}): Promise<void> {
     await this.migrate(await readMigrations(folder), options);
   }
@@ -268,7 +268,7 @@ export class ReplicatedSqlite extends HostedMember {
 
   /**
    * Writes a copy of the data to a new file, an ordinary SQLite database, without blocking transactions. Throws
-   * `NotEmpty` if the file exists. `restoreSqlite` starts a new cluster from it.
+   * `NotEmpty` if the file exists. `restoreSqlite` starts a new cluster from the copy.
    */
   async backup(file: string, options: SqliteReadOptions = {}): Promise<void> {
     checkArgument(TEXT, file, 'file');
@@ -325,8 +325,8 @@ function isMigration(value: unknown): boolean {
 }
 
 /**
- * Starts a member: alone, or in a cluster with `members` and `name`. It needs Node 22.13 or later. Resolves like
- * `startReplicated`, and throws the same errors, `DatabaseLocked` and `UnsupportedSystem`.
+ * Starts a member: alone, or in a cluster with `members` and `name`. Needs Node 22.13 or later. Resolves and throws
+ * like `startReplicated`, and may also throw `DatabaseLocked` or `UnsupportedSystem`.
  */
 export async function replicatedSqlite(
   options: SqliteOptions,

@@ -49,9 +49,9 @@ it('a backup is an ordinary database, and a restored cluster keeps its rowids, t
 });
 
 it.each([
-  ['takes the commits in a WAL', `pragma journal_mode = wal; ${NOTES}`],
+  ['includes the commits in a WAL', `pragma journal_mode = wal; ${NOTES}`],
   [
-    'undoes what a journal says is unfinished',
+    'rolls back a hot journal',
     `${NOTES}; pragma cache_size = 2; begin; delete from notes where rowid % 2 = 0`,
   ],
   ['accepts UTF-16', `pragma encoding = 'utf-16le'; ${NOTES}`],
@@ -68,9 +68,9 @@ it.each([
 
 it.each<[string, (bytes: Buffer) => Uint8Array | string]>([
   ['empty', () => ''],
-  ['no database', () => 'This is no database. '.repeat(50)],
-  ['cut off', (bytes) => bytes.subarray(0, 20_000)],
-  ['cut off inside its last page', (bytes) => bytes.subarray(0, -100)],
+  ['not a database', () => 'This is not a database. '.repeat(50)],
+  ['truncated', (bytes) => bytes.subarray(0, 20_000)],
+  ['truncated inside its last page', (bytes) => bytes.subarray(0, -100)],
   ['partly zeroed', (bytes) => bytes.fill(0, 10 * 4096, 12 * 4096)],
 ])('a restore rejects a file that is %s, and leaves nothing behind', async (_, damage) => {
   const [file, existing] = [simulateCrashAfter(NOTES), temporaryDirectory()];
@@ -81,7 +81,7 @@ it.each<[string, (bytes: Buffer) => Uint8Array | string]>([
   expect([existsSync(existing), readdirSync(existing)]).toEqual([true, []]);
 });
 
-it('a backup does not overwrite a concurrent one, and is not written beside a foreign WAL', async () => {
+it('a backup does not overwrite a concurrent backup, and is not written beside a foreign WAL', async () => {
   const [db, file] = [await startSingleMember(), join(temporaryDirectory(), 'backup.sqlite')];
   await db.migrate(NOTES);
   const outcomes = await Promise.allSettled([db.backup(file), db.backup(file)]);

@@ -32,7 +32,7 @@ const TIMEOUT_MS = 3_600_000;
 export interface RestoreSqliteOptions extends CallOptions {
   /** A file from `backup`, or any other SQLite database that is not in use. Its WAL or journal must be next to it. */
   readonly file: string;
-  /** The directory to create. It must not exist, or be empty. */
+  /** The directory to create. If it already exists, it must be empty. */
   readonly dataDirectory: string;
   /** The name under which the member will be started. Default: "m1", the name of a single member. */
   readonly name?: string;
@@ -81,7 +81,8 @@ export async function restoreSqlite(options: RestoreSqliteOptions): Promise<void
 }
 
 /**
- * Rejects an empty or truncated file. SQLite would treat the former as a new database, and zero-fill a partial page.
+ * Rejects an empty or truncated file. SQLite would treat an empty file as a new database, and would zero-fill a partial
+ * page.
  */
 async function checkSize(file: string): Promise<void> {
   const handle = await open(file);

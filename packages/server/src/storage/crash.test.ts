@@ -48,7 +48,7 @@ const env = { ...process.env, NODE_COMPILE_CACHE: temporaryDirectory() };
 let directory = '';
 let processes: ChildProcess[] = [];
 
-// Warm the cache here, because Node writes it on exit, and killed children never exit normally.
+// Warm the cache here, because Node writes it only on a normal exit, and the other children are killed.
 beforeAll(async () => {
   await promisify(execFile)(process.execPath, [fileURLToPath(new URL('../embed/member/member.ts', import.meta.url))], {
     env,
@@ -183,7 +183,7 @@ describe('R29: crash recovery', () => {
     for (let extraPasses = 0; extraPasses < 10 && acknowledged.length === 0; extraPasses++) {
       const child = await start(members, 'm1', point, passes + extraPasses);
       acknowledged.push(...(await putUntil(client, 'key', (done) => !isAlive(child) || done === 2_000)));
-      expect(await waitForExit(child), 'it was killed where it should be').toBe('SIGKILL');
+      expect(await waitForExit(child), 'the process was killed at the crash point').toBe('SIGKILL');
     }
     await start(members, 'm1');
     expect(await client.keys(false)).toEqual(expect.arrayContaining(acknowledged));
@@ -194,13 +194,13 @@ describe('R29: crash recovery', () => {
   it('a member that is killed at any step of installing a peer’s snapshot restarts and catches up', async () => {
     const members = await loopbackMembers(3);
     const [first, second, third] = members;
-    if (first === undefined || second === undefined || third === undefined) throw new Error('three members');
+    if (first === undefined || second === undefined || third === undefined) throw new Error('expected three members');
     const started = await Promise.all(members.map(({ name }) => start(members, name)));
     const client = new Client([first, second]);
     const laggingClient = new Client([third]);
     let lagging = started[2] as ChildProcess;
-    // A new cluster tolerates no failure until all three members have participated. A successful read proves that a
-    // member has.
+    // A new cluster tolerates no failure until all three members have participated. A successful read through a member
+    // proves that it has participated.
     for (const member of members) {
       const each = new Client([member]);
       await each.keys(false);

@@ -115,7 +115,7 @@ test('defragmenting fails with NoSpace if the copy does not fit, and changes not
   const unshareArgs = ['--user', '--map-root-user', '--mount', 'sh', '-c'];
   const mount = `mount -t tmpfs -o size=40m tmpfs ${disk}`;
   if (spawnSync('unshare', [...unshareArgs, mount]).status !== 0)
-    skip('This system lets nobody mount a file system in a name space of their own');
+    skip('This system does not allow mounts in a user namespace');
   const command = [
     `${mount} && exec "$0" --experimental-strip-types "$1" ${disk}/store-0-0 fill`,
     process.execPath,

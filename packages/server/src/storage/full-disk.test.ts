@@ -1,4 +1,4 @@
-/** Tests with a really full disk: a small tmpfs, which any user may mount in a user namespace. */
+/** Tests with a disk that is actually full: a small tmpfs, which any user may mount in a user namespace. */
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
@@ -21,7 +21,7 @@ it('a member with a full disk rejects puts, serves reads and deletions, and has 
   try {
     await run('unshare', [...unshareArgs, mount]);
   } catch {
-    return skip('This system lets nobody mount a file system in a name space of their own');
+    return skip('This system does not allow mounts in a user namespace');
   }
   const fill = [...unshareArgs, `${mount} && exec "$0" "$1" ${disk}`, process.execPath, FIXTURE];
   const { stdout } = await run('unshare', fill, { timeout: 120_000, killSignal: 'SIGKILL' });

@@ -11,7 +11,7 @@ import { LmdbEngine } from './lmdb-engine.ts';
 const isLinux = process.platform === 'linux';
 const TMPFS_MAGIC = 0x01021994;
 
-test.runIf(isLinux)('an error of fdatasync reaches the caller (R24)', async () => {
+test.runIf(isLinux)('an fdatasync error reaches the caller (R24)', async () => {
   // The kernel rejects fdatasync of a FIFO with EINVAL.
   const path = join(temporaryDirectory(), 'fifo');
   execFileSync('mkfifo', [path]);

@@ -1,6 +1,7 @@
 /**
- * Verifies the links of long keys (see long-keys.ts). A link needs no checksum: its bytes determine the level that it
- * points to, and its value is the number of keys in that level. So corrupting either makes the two disagree.
+ * Verifies the links of long keys (see long-keys.ts). A link needs no checksum: its key determines the level that it
+ * points to, and its value is the number of keys in that level. If the key or the value is corrupt, the count no longer
+ * matches the level.
  */
 import { corruptStore } from '@polder/core/kv';
 import { afterLevel, LINK_BYTES } from './long-keys.ts';

@@ -86,7 +86,7 @@ class TestEngine {
 }
 
 describe('an overlay over LMDB', () => {
-  it('returns the same results as a sorted array, also from snapshots and for keys of any length (T1 T3)', async () => {
+  it('matches a sorted array, including for snapshots and for keys of any length (T1 T3)', async () => {
     const numbers = fc.array(fc.nat({ max: 0xffff }), { maxLength: 300, size: 'max' });
     let runs = 0;
     await fc.assert(

@@ -28,7 +28,7 @@ import { decodeState, encodeState, NO_STATE, type StoreState } from './store-sta
 import { TreeWriter, type WriteEntry } from './tree-writer.ts';
 
 export interface LmdbEngineOptions {
-  /** Path of the file. LMDB adds a second one with the suffix `-lock`. */
+  /** Path of the file. LMDB creates a second file with the suffix `-lock`. */
   readonly path: string;
   readonly trees: readonly string[];
   /** The subset of `trees` that is created lazily, by the first transaction that names them. Default: none. */
@@ -162,7 +162,7 @@ export class LmdbEngine implements Engine {
       const names = [...transaction.changes.keys()];
       assert(
         names.every((name) => trees.includes(name)),
-        'a tree has a name that was given',
+        'every changed tree is listed in the options',
       );
       this.#file.openTables(names.flatMap(treeTableNames));
       await this.#file.writer.write(this.#operations(transaction));

@@ -1,4 +1,4 @@
-/** Translates LMDB's errors into actionable ones. */
+/** Translates LMDB's errors into actionable errors. */
 import { statfs } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { type DiskResult, PolderError } from '@polder/core';
@@ -11,8 +11,8 @@ import { abortError, OperationError } from '../base/errors.ts';
  */
 const FULL_BELOW_BYTES = 16 * 1024 * 1024;
 /**
- * Free space required to create a store. It needs about 30 KiB immediately, and the log may use some space after the
- * check.
+ * Free space required to create a store. A new store needs about 30 KiB immediately, and the log may use some space
+ * after the check.
  */
 const NEW_STORE_BYTES = 256 * 1024;
 const MDB_INVALID = -30_793;
@@ -34,9 +34,7 @@ const MDB_DAMAGE: readonly number[] = Object.values({
   MDB_PROBLEM: -30_779,
   MDB_BAD_CHECKSUM: -30_778,
 });
-/**
- * The message of the error, which has no code, that the LMDB library throws if a node's key exceeds the maximum size.
- */
+/** The message that the LMDB library throws if a node's key exceeds the maximum size. That error has no code. */
 const INVALID_KEY_SIZE = 'Invalid key size';
 const ENOSPC = 28;
 const EDQUOT = 122;
@@ -98,7 +96,7 @@ function translateWriteError(path: string, cause: Error, isFull: boolean): unkno
 
 export function stateReplacedError(): PolderError {
   const message =
-    'The state that was being read is gone: a newer one has replaced it, or the member has stopped. Start again.';
+    'The state that was being read is gone: a newer state has replaced it, or the member has stopped. Start again.';
   return new PolderError('StateReplaced', message);
 }
 

@@ -1,6 +1,6 @@
 /**
  * Verifies the structure of an LMDB file with ordinary reads and bounds checks. LMDB trusts its pages, so a wrong offset or size
- * kills the process by a signal or an assertion. The layout is that of lmdb-js 3 on 64-bit little-endian machines (mdb.c).
+ * kills the process with a signal or a failed assertion. The layout is that of lmdb-js 3 on 64-bit little-endian machines (mdb.c).
  */
 import { fstatSync, readSync } from 'node:fs';
 import { endianness } from 'node:os';
@@ -26,7 +26,9 @@ const INTEGER_KEYS = 0x08;
 const MAX_DEPTH = 32;
 const MAX_KEY_BYTES = 4_026;
 const MAX_MAP_BYTES = 2 ** 44;
-/** Free pages at the end may never have been written, so the file may end before its last page, by up to this much. */
+/**
+ * Maximum distance by which the file may end before its last page. Free pages at the end may never have been written.
+ */
 const MAX_UNWRITTEN_BYTES = 2 ** 32;
 const HAS_KNOWN_LAYOUT = endianness() === 'LE' && process.arch.includes('64');
 
@@ -94,8 +96,8 @@ class PageVerifier {
   }
 
   /**
-   * A file is foreign only if neither meta page has the magic number, and it does not start with zeros like a wiped
-   * file.
+   * A file is foreign only if neither meta page has the magic number and the file does not start with zeros, as a wiped
+   * file would.
    */
   #checkIsLmdb(first: Buffer): void {
     if (hasMagic(first) || first.subarray(0, META.magic).every((byte) => byte === 0)) return;

@@ -54,8 +54,7 @@ export class LmdbStorage implements MemberStorage {
       await this.#remove(name);
       await this.#open(name);
     };
-    // Report a full disk as ENOSPC, so that a running member waits for space. Only a member that is starting stops with
-    // the error.
+    // Report a full disk as ENOSPC, so that a running member waits for space. The error is fatal only during startup.
     this.#queue(token, createStore, 'ENOSPC');
   }
 
@@ -63,6 +62,7 @@ export class LmdbStorage implements MemberStorage {
     return defined(this.#engines.get(name), 'the store is open');
   }
 
+  /** Closes a corrupt store, and quarantines its file if `shouldKeep` is set. Otherwise deletes the file. */
   setAside(token: number, name: string, shouldKeep: boolean): void {
     const { directory } = this.#options;
     this.#queue(token, async () => {
@@ -81,7 +81,7 @@ export class LmdbStorage implements MemberStorage {
       others.delete(name);
       for (const other of others) await this.#remove(other);
     });
-    // If this fails, the space stays in use until the next start, which removes the file again.
+    // If this fails, the space stays in use until the next start, which retries the removal.
     this.#queueTail = this.#queueTail.catch(() => undefined);
   }
 
@@ -113,7 +113,7 @@ export class LmdbStorage implements MemberStorage {
   }
 
   async #open(name: string): Promise<void> {
-    assert(isStoreName(name) && !this.#engines.has(name), 'a store is opened once, under a name of its kind');
+    assert(isStoreName(name) && !this.#engines.has(name), 'a store is opened once, under a valid store name');
     const { directory, owner, deliver, onCommitted } = this.#options;
     const path = join(directory, name);
     const engine = await LmdbEngine.open({

@@ -1,5 +1,5 @@
 /**
- * Writes LMDB transactions whose operations are queued in steps, so that a large one does not delay requests.
+ * Writes LMDB transactions whose operations are queued in steps, so that a large transaction does not delay requests.
  *
  * LMDB starts a thread a moment after the first operation. The thread executes whatever is queued, and commits as soon as
  * nothing is left. So this class starts the thread only when everything is queued:
@@ -24,9 +24,9 @@ interface Env {
 export const QUEUE_OPTIONS: object = { eventTurnBatching: false, batchStartThreshold: Number.POSITIVE_INFINITY };
 
 /**
- * Bounds on the duration of one step. A put request spans several event loop iterations and is delayed by one step in
- * each, so steps are short. On a busy member they grow to match the time spent on other work, so that the writer keeps
- * up.
+ * Bounds on the duration of one step. Steps are short, because a put request spans several event loop iterations and
+ * waits for one step per iteration. On a busy member, steps grow to match the time spent on other work, so that the
+ * writer does not fall behind.
  */
 const STEP_MS = { min: 0.5, max: 2 } as const;
 

@@ -6,7 +6,7 @@
  * - table `keys`: …, "short", ⟨piece 1 of long keys⟩ → number of keys that begin with it, "shorter", …
  * - table `long keys`: ⟨hash(piece 1)⟩ + "rest", ⟨hash(piece 1)⟩ + ⟨piece 2⟩ → …, ⟨hash(piece 1, piece 2)⟩ + "end", …
  *
- * A last piece is shorter than a link, so they cannot be confused, and keys stay in byte order.
+ * A last piece is shorter than a link, so the two cannot be confused, and keys stay in byte order.
  */
 import { createHash } from 'node:crypto';
 

@@ -1,10 +1,12 @@
 /**
- * Decides how much of a store's structure is verified before LMDB maps the file. A small file is always verified. For a large one
- * that would slow down the start, so a marker in its directory says how the last process ended:
+ * Decides how much of a store's structure is verified before LMDB maps the file. A small file is always verified in
+ * full. That would slow down startup for a large file, so a marker in the directory records how the last process ended:
  *
- *   closed ──► only the catalog is verified
- *   no marker: killed, perhaps by damage ──► `checking`, and verified in the background ── passed ──► no marker
- *   checking: killed again before that check had passed, or it had found damage ──► verified before it is opened
+ * - `closed`: the store was closed cleanly. Only the catalog is verified.
+ * - No marker: the process was killed, perhaps by corruption. The marker is set to `checking`, the file is verified in
+ * the background, and the marker is removed if the check passes.
+ * - `checking`: the process was killed again before the background check passed, or corruption was found. The whole
+ * file is verified before it is opened.
  */
 import { type FileHandle, open, readFile, rm, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
@@ -84,7 +86,7 @@ export class PageCheck {
     return this.#writeMarker('checking');
   }
 
-  /** An interrupted check leaves no marker, so the next start repeats it in the background. */
+  /** If the background check was interrupted, removes the marker, so that the next start reruns the check. */
   async onClosed(sizeBytes: number): Promise<void> {
     if (this.#isPending) await this.#writeMarker(null);
     else if (sizeBytes > this.#smallBytes) await this.#writeMarker('closed');

@@ -73,7 +73,7 @@ async function openFilledStore() {
     branch,
     /** Clears the lowest set bit of the page's node count. */
     hideNodes: ({ at, nodes }: Page) => write(at + COUNT, Uint8Array.of(2 * (nodes.length & (nodes.length - 1) || 1))),
-    redirect: (to: number) => write(defined(branch.nodes.find(pointsToLeaf), 'it was found').at, Uint8Array.of(to)),
+    redirect: (to: number) => write(defined(branch.nodes.find(pointsToLeaf), 'the branch points to the leaf').at, Uint8Array.of(to)),
   };
 }
 

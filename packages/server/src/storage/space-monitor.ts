@@ -33,6 +33,7 @@ export interface SpaceMonitorOptions {
   readonly onFull?: (why: string | null) => void;
   /** Returns the disk's free and total space. Tests override it. */
   readonly spaceOf?: (directory: string) => Promise<DiskSpace>;
+  /** Interval between checks. Default: 1,000. */
   readonly everyMs?: number;
 }
 
@@ -45,8 +46,8 @@ export const QUOTA_BYTES = 2 * 1024 * 1024 * 1024;
 export const RESERVE_BYTES = 64 * 1024 * 1024;
 const CHECK_INTERVAL_MS = 1_000;
 /**
- * The disk is also checked each time that accepted requests add up to the reserve divided by this number. The margin is
- * needed because each request is written to the log, to the store, and perhaps by other members on the same disk.
+ * The disk is also checked whenever the accepted requests add up to `reserve / CHECKS_PER_RESERVE` bytes. The margin is
+ * needed because each request is written to the log and the store, and perhaps also by other members on the same disk.
  */
 const CHECKS_PER_RESERVE = 8;
 /** Accepted data is written twice: to the log and to the store. */

@@ -64,10 +64,10 @@ async function put(key: string, valueBytes = 10): Promise<void> {
 async function putUntilAccepted(key: string): Promise<void> {
   const attempt = () =>
     put(key).then(
-      () => 'taken',
+      () => 'accepted',
       (error: Error) => error.message,
     );
-  await expect.poll(attempt).toBe('taken');
+  await expect.poll(attempt).toBe('accepted');
 }
 
 async function putUntilRejected(key: string): Promise<void> {
@@ -113,7 +113,7 @@ function createFillableStorage(): { createStorage: (options: LmdbStorageOptions)
           commit: (token, transaction) => {
             failed = state.full;
             if (!failed) return engine.commit(token, transaction);
-            const result = { type: 'error', code: 'ENOSPC', message: 'as the test asked' } as const;
+            const result = { type: 'error', code: 'ENOSPC', message: 'injected failure' } as const;
             setImmediate(() => options.deliver(token, result));
           },
         };

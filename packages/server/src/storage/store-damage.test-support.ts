@@ -1,6 +1,6 @@
 /**
- * Damages copies of a real store at random, and prints the outcome for each. It runs in a separate process, because
- * undetected damage can crash it. Arguments: an empty directory, the first seed, and the number of seeds.
+ * Damages copies of a real store at random, and prints the outcome for each copy. Runs in a separate process, because
+ * undetected damage can crash the process. Arguments: an empty directory, the first seed, and the number of seeds.
  */
 import { readFileSync, rmSync, writeFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';

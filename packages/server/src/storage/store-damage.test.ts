@@ -46,7 +46,7 @@ test.each([
   ['the key of the state record', 'state', 4],
   // The table "leased long" holds the long keys of the tree "leased".
   ['the name of a table', 'leased long', 10],
-])('a flipped bit in %s is damage, not somebody else’s store (T7 T10)', async (_, text, offset) => {
+])('a flipped bit in %s is reported as corruption, not as a foreign store (T7 T10)', async (_, text, offset) => {
   const path = await createStoreFile();
   flipBitInEachMatch(path, text, offset);
   await expect(TestStore.open(path)).rejects.toMatchObject(CORRUPT_STORE);

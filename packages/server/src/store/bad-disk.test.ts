@@ -197,7 +197,7 @@ it.each(['raft', 'paxos'] as const)(
   },
 );
 
-it('a leader hands over if only its store hangs', async () => {
+it('a leader transfers leadership even if only its store hangs', async () => {
   const hang = { name: '', held: [] as (() => void)[] };
   const { leader, followers } = await startClusterOf(
     (placement) =>

@@ -17,8 +17,8 @@ function compact(steps: number): KvRequest & { readonly type: 'compact' } {
 }
 
 /**
- * Returns the commands that a member proposes before the request itself. `here` is the member's local revision, and
- * `newest` is its revision after a read barrier.
+ * Returns the commands that a member proposes before the request itself. `localRevision` is the member's current
+ * revision, and `newestRevision` is its revision after a read barrier.
  */
 async function stepsProposedBefore(
   request: KvRequest,
@@ -67,7 +67,7 @@ describe('a compaction', () => {
   });
 });
 
-it('a physical compaction that loses its leader after it was applied does not claim that nothing changed', async () => {
+it('a physical compaction has an unknown outcome if the leader is lost after it is applied', async () => {
   const host = {
     options: { cluster: 'polder' },
     machine: { revision: () => NEWEST_REVISION, compactRevision: () => 0, versions: { isCompacting: true } },

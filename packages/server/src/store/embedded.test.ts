@@ -219,7 +219,7 @@ describe('a session', () => {
     expect(text((await leader.get('orders'))?.value ?? new Uint8Array(0))).toBe('2');
   });
 
-  it('retries a write whose response was lost until it gets one (R21)', async () => {
+  it('retries a write whose response was lost until a response arrives (R21)', async () => {
     const { network, leader, followers } = await startCluster();
     const [one, two] = followers;
     const session = await leader.session();

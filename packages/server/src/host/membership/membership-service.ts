@@ -102,8 +102,8 @@ export class MembershipService {
   }
 
   /**
-   * Resolves with the id of the changed member, or of the new leader. A request that another member has `forwarded` is
-   * not forwarded again.
+   * Resolves with the id of the changed member, or of the new leader. If `isForwarded`, the request came from another
+   * member and is not forwarded again.
    */
   async perform(request: MembershipRequest, signal: AbortSignal, forwarded = false): Promise<number> {
     for (;;) {
@@ -217,7 +217,7 @@ export class MembershipService {
     const found = await this.#options.transport.ask({ host, port }, PROBE_TIMEOUT_MS).catch((error: unknown) => {
       if (!(error instanceof PolderError && error.code === 'NotReachable')) throw error;
       if (keepsPlaceFor !== undefined) return null;
-      const how = `If it does not run yet, start it with --join and the number ${this.#configuration().nextMember}.`;
+      const how = `If it is not running yet, start it with --join and the number ${this.#configuration().nextMember}.`;
       throw new PolderError(error.code, `${error.message}. ${how}`, { cause: error });
     });
     if (found === null) return this.#reserveSlot({ host, port }, keepsPlaceFor === 'learner', signal);
@@ -264,8 +264,8 @@ export class MembershipService {
   }
 
   /**
-   * Assigns a reserved slot to a process. The entry binds the process's data directory, so only one process can claim
-   * it.
+   * Assigns a reserved slot to a process. The entry binds the slot to the process's data directory, so only one process
+   * can claim the slot.
    */
   async #claim(slot: ClusterMember, { member, directory, joins, about }: Hello, signal: AbortSignal): Promise<void> {
     const { id, peerHost, peerPort } = slot;
@@ -290,7 +290,7 @@ export class MembershipService {
     const { clusterMembers } = this.#options;
     const before = clusterMembers.byId(id);
     if (before === undefined) throw memberNotFoundError(id);
-    // If the member already runs at the new address, get its client address from it.
+    // If the member is already running at the new address, ask it for its client address.
     const about =
       client === undefined
         ? ((await this.#probeAddress(id, host, port)) ?? before)
@@ -380,7 +380,8 @@ export class MembershipService {
   // ── leadership ──────────────────────────────────────────────────────────────────────────────────────────────
 
   /**
-   * Transfers leadership. Raft abandons a transfer after an election timeout, so it is retried until the signal aborts.
+   * Transfers leadership. Raft abandons a transfer after an election timeout, so this method retries until the signal
+   * aborts.
    */
   async #transfer(requestedTarget: number, signal: AbortSignal): Promise<number> {
     const { member, driver, schedule, transport, clusterMembers } = this.#options;

@@ -82,7 +82,7 @@ async function startJoiner(id: number, name?: string): Promise<{ self: NumberedM
 }
 
 function getClientUrl(member: Member): string {
-  if (member.clientUrl === null) throw new Error('it serves clients');
+  if (member.clientUrl === null) throw new Error('the member has no client URL');
   return member.clientUrl;
 }
 
@@ -157,7 +157,7 @@ describe('a cluster that grows and shrinks', () => {
     expect((await add(one, self, true)).member).toMatchObject({ name: 'm2', isLearner: true });
     expect([await get(two, 'first'), await get(two, 'key 7'), await get(two, 'key 19')]).toEqual(['1', '7', '19']);
     const files = await readdir(join(directory, 'm2-2'));
-    expect(files, 'its store came whole, as of a later entry than the first').toContainEqual(
+    expect(files, 'the store was installed from a snapshot').toContainEqual(
       expect.stringMatching(/^store-[1-9]\d+-\d+$/),
     );
     expect(await perform(two, { type: 'change', changes: [{ type: 'promote', member: 2 }], waits: true })).toEqual({
@@ -184,7 +184,7 @@ describe('a cluster that grows and shrinks', () => {
     expect((await list(three.member)).map(({ name }) => name)).toEqual(['m3']);
   });
 
-  it('knows its members after a restart, even if all initial ones were replaced', async () => {
+  it('knows its members after a restart, even if all initial members were replaced', async () => {
     const { member: one } = await bootstrap();
     const [two, three] = [await startJoiner(2), await startJoiner(3)];
     await add(one, two.self, false);
@@ -214,7 +214,7 @@ describe('a cluster that grows and shrinks', () => {
     expect(await findId(returned.member, 'm1')).not.toBe(before);
   });
 
-  it('stops an added member whose directory was emptied with DirectoryReplaced (R26)', async () => {
+  it('an added member stops with DirectoryReplaced if its directory was wiped (R26)', async () => {
     const { member: one } = await bootstrap();
     const two = await startJoiner(2);
     await add(one, two.self, true);
@@ -246,7 +246,7 @@ describe('a cluster that grows and shrinks', () => {
     expect(await (await start(late, [late], true)).stopped).toMatchObject({ code: 'DirectoryReplaced' });
   });
 
-  it('adds a member that is down, which then starts without the option to join', async () => {
+  it('adds a member that is down, which then starts without the join option', async () => {
     const { member: one } = await bootstrap();
     const { self, member: two } = await startJoiner(2);
     await two.close();
@@ -263,7 +263,7 @@ describe('a cluster that grows and shrinks', () => {
     expect(await list(one)).toHaveLength(1);
   });
 
-  it('lists the members’ real client addresses, also after they have changed', async () => {
+  it('lists the members’ actual client addresses, even after they have changed', async () => {
     const { self: first, member: one } = await bootstrap();
     const two = await startJoiner(2);
     await add(one, two.self, false);
@@ -290,7 +290,7 @@ describe('a cluster that grows and shrinks', () => {
   });
 });
 
-describe('a change of the membership', () => {
+describe('a membership change', () => {
   it('is rejected with advice if the process is down, has its own cluster, or reuses an id or name', async () => {
     const { member: one } = await bootstrap();
     const nobody = await allocateAddresses(2);
@@ -342,14 +342,14 @@ describe('a change of the membership', () => {
     const { member: one } = await bootstrap();
     const [two, three] = [await startJoiner(2), await startJoiner(3)];
     for (const { self } of [two, three]) await add(one, self, false);
-    expect(await get(three.member, 'first'), 'it knows by then that it is a member').toBe('1');
+    expect(await get(three.member, 'first'), 'm3 has learned that it is a member').toBe('1');
     await three.member.close();
     await expect.poll(async () => (await status(one)).peersReachable).toEqual(['m2']);
     await expect(remove(one, 'm2')).rejects.toThrow('etcdserver: unhealthy cluster');
     await remove(one, 'm3');
     expect((await list(two.member)).map(({ name }) => name)).toEqual(['m1', 'm2']);
     const returned = await start(three.self, [three.self], true);
-    expect(await returned.stopped, 'who was away is told so by whomever it asks').toMatchObject({ code: 'Removed' });
+    expect(await returned.stopped, 'm3 learns of its removal from a peer').toMatchObject({ code: 'Removed' });
   });
 
   it('transfers leadership to the requested member', async () => {

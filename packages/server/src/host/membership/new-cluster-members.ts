@@ -4,7 +4,9 @@ import type { MemoryDisk } from '../../storage/memory-disk.ts';
 import { getUrlScheme, type ResolvedOptions, withDefaultAddresses } from '../options.ts';
 import { ClusterMembers, type ClusterMembersOptions } from './cluster-members.ts';
 
-/** Creates a member's view of its cluster, which records the member's number in its data directory. */
+/**
+ * Creates a member's view of its cluster. Once the member is assigned an id, the id is recorded in its data directory.
+ */
 export function newClusterMembers(
   { cluster, join = false, members, self, certificates, consensus }: ResolvedOptions,
   disk: FileDisk | MemoryDisk,

@@ -80,11 +80,11 @@ it('a member announces its client port to each leader a few times, until the con
   const { upkeep, clusterMembers, asked, follow } = createReconciler();
   const [alone, other] = [member(1, 5, true), member(2, 6, true)];
   await follow(2, alone, other);
-  expect(asked, 'it does not listen yet').toEqual([]);
+  expect(asked, 'the member is not listening yet').toEqual([]);
   clusterMembers.servesClientsOn(77);
   expect(clusterMembers.storeMembers.map(({ clientUrls }) => clientUrls)).toEqual([['http://h:77'], []]);
   await follow(1, alone);
-  expect(asked, 'nobody else could show it').toEqual([]);
+  expect(asked, 'there is no peer to advertise the address').toEqual([]);
   const request = { type: 'readdress', member: 1, host: 'h', port: 1, client: { host: 'h', port: 77 } };
   // The first leader ignores the address, as earlier versions may do.
   await follow(2, alone, other);

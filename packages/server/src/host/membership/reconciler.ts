@@ -2,10 +2,10 @@
  * Makes the automatic membership changes.
  *
  * A reserved slot is a member that was added before its process started. When a process starts at that address, the
- * leader assigns it the slot. Once it has caught up, it becomes a voter.
+ * leader assigns the slot to the process. The new member becomes a voter once it has caught up.
  *
- * When a member's client address differs from the one in the configuration, the member updates it. It also updates its
- * peer address, if it no longer responds at the configured one.
+ * A member updates the configuration when its client address has changed. It also updates its peer address if it is no
+ * longer reachable at the configured address.
  */
 import { type DriverStatus, isUnclaimed, PolderError, RESERVED_FOR_VOTER } from '@polder/core';
 import type { Hello } from '../../transport/handshake.ts';
@@ -111,8 +111,9 @@ export class MembershipReconciler {
   }
 
   /**
-   * Updates this member's peer address in the configuration after it has moved. The two may differ legitimately, for
-   * example behind a gateway, so the configured address is replaced only if this member does not respond there.
+   * Updates this member's peer address in the configuration after the member has moved. The local and configured
+   * addresses may legitimately differ, for example behind a gateway, so the configured address is replaced only if this
+   * member does not respond there.
    */
   async #updatePeerAddress(): Promise<void> {
     const { member, clusterMembers, transport, perform, logger } = this.#options;

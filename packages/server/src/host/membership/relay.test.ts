@@ -38,7 +38,7 @@ test('the leader executes a follower’s request, and its errors keep their code
   await expect(follower.ask(1, REMOVE, AbortSignal.timeout(5_000))).rejects.toMatchObject({ code: 'MemberNotFound' });
 });
 
-test('a request is not applied without a connection, and unknown after a disconnect or timeout (R23)', async () => {
+test('a request fails if not connected; its outcome is unknown after a disconnect or timeout (R23)', async () => {
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
   const { follower, reachable } = connectRelays(() => new Promise(() => undefined));
   await expect(follower.ask(1, REMOVE, shortTimeout())).rejects.toMatchObject({ code: 'Timeout' });
@@ -74,7 +74,7 @@ test('the response of a leader that has removed itself is accepted', async () =>
 });
 
 test('requests from non-members are ignored', async () => {
-  const { follower, members } = connectRelays(() => Promise.reject(new Error('it was asked')));
+  const { follower, members } = connectRelays(() => Promise.reject(new Error('unexpected request')));
   members.delete(2);
   await expect(follower.ask(1, REMOVE, shortTimeout())).rejects.toMatchObject({ code: 'Timeout' });
 });

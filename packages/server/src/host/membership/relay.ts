@@ -24,7 +24,7 @@ export interface RelayOptions {
   ) => Network;
   readonly reachable: () => readonly number[];
   readonly isMember: (id: number) => boolean;
-  /** Executes a request if this member leads. */
+  /** Executes a request if this member is the leader. */
   readonly perform: (request: MembershipRequest, signal: AbortSignal) => Promise<number>;
 }
 
@@ -40,7 +40,8 @@ export class Relay {
   readonly #network: Network;
   readonly #pendingRequests = new Map<number, (response: RelayResponse) => void>();
   /**
-   * The next request id. It starts at random, so that responses from before a restart are not mistaken for new ones.
+   * The next request id. It starts at a random value, so that responses from before a restart are not mistaken for new
+   * ones.
    */
   #nextRequestId = randomInt(2 ** 47);
 

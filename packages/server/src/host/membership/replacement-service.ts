@@ -35,11 +35,11 @@ const PROBE_TIMEOUT_MS = 2_000;
 const CHANGE_TIMEOUT_MS = 10_000;
 
 const REJECTIONS: Readonly<Record<ReplacementRejection, string>> = {
-  NotLeader: 'this member no longer leads',
-  ChangeUnderWay: 'another change of the members is in progress',
+  NotLeader: 'this member is no longer the leader',
+  ChangeUnderWay: 'another membership change is in progress',
   MixedVersions: 'the members may run different versions. Run the same version of Polder on every member',
   OtherReplacement: 'another replacement is still catching up. If that member is gone for good, remove it',
-  TooSoon: 'it was replaced less than an hour ago. Check its disk; to hurry, remove the member and add it again',
+  TooSoon: 'it was replaced less than an hour ago. Check its disk; to skip the wait, remove the member and add it again',
 };
 
 type ServiceHost = ReplacedHost & Pick<Host<never, never, never, never>, 'changes' | 'nowUs' | 'tcp' | 'until'>;
@@ -129,7 +129,7 @@ export class ReplacementService {
     const { options, clusterMembers } = this.#host;
     const isListedAlone = options.autoReplace === true && options.join !== true && options.members.length === 1;
     if (!isListedAlone || clusterMembers.members.length < 2) return;
-    const why = 'The list of members names only this one, so on an empty directory it would found a second cluster';
+    const why = 'The list of members names only this member, so with an empty directory it would bootstrap a second cluster';
     this.#warnings.warn({ code: 'ListedAlone' }, `replacement: ${why}. List all members.`);
   }
 
@@ -208,9 +208,7 @@ export class ReplacementService {
     this.#isStepping = false;
   }
 
-  /**
-   * Applies the changes. Returns the error if they were not made, in which case a later check retries, or else null.
-   */
+  /** Applies the changes. Returns null on success. Otherwise returns the error, and a later check retries. */
   async #change(changes: readonly MembershipChange[]): Promise<PolderError | null> {
     const signal = AbortSignal.any([this.#closed.signal, AbortSignal.timeout(CHANGE_TIMEOUT_MS)]);
     try {
@@ -222,6 +220,7 @@ export class ReplacementService {
     }
   }
 
+  /** Writes the replacement metrics. */
   write(out: Exposition): void {
     const own = memberOf(this.#host.status().configuration, this.#host.options.self.id);
     const isLearning = own !== undefined && isCatchingUp(own);
@@ -232,17 +231,17 @@ export class ReplacementService {
     };
     out.gauge(
       'polder_replacement_phase',
-      'Whether this member applies to be replaced, catches up afterwards, or was replaced within the last hour.',
+      'Whether this member is requesting replacement, is catching up afterwards, or was replaced within the last hour.',
       Object.entries(phases).map(([phase, isActive]) => [{ phase }, isActive ? 1 : 0]),
     );
     out.counter(
       'polder_replacement_steps_total',
-      'Newcomers that this member has admitted or promoted as leader.',
+      'Replacements that this member has admitted or promoted as leader.',
       Object.entries(this.#stepCounts).map(([step, count]) => [{ step }, count]),
     );
     out.counter(
       'polder_replacement_rejections_total',
-      'Applications that this member has postponed as leader.',
+      'Replacement requests that this member has postponed as leader.',
       [...this.#rejectionCounts].map(([reason, count]) => [{ reason }, count]),
     );
   }

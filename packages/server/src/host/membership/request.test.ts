@@ -22,15 +22,15 @@ describe('a request to change the membership', () => {
 
   it.each([
     ['no request', undefined],
-    ['another type', { type: 'erase' }],
+    ['an unknown type', { type: 'erase' }],
     ['no changes', { type: 'change', changes: [] }],
     ['too many changes', { type: 'change', changes: Array(32).fill({ type: 'remove', member: 1 }) }],
-    ['a learner from nowhere', { type: 'change', changes: [{ type: 'addLearner', member: 1 }] }],
-    ['a member by name', { type: 'change', changes: [{ type: 'remove', member: 'm1' }] }],
-    ['a port that is none', { type: 'add', host: 'h', port: 65_536 }],
+    ['an addLearner change', { type: 'change', changes: [{ type: 'addLearner', member: 1 }] }],
+    ['a member name instead of an id', { type: 'change', changes: [{ type: 'remove', member: 'm1' }] }],
+    ['an out-of-range port', { type: 'add', host: 'h', port: 65_536 }],
     ['no host', { type: 'readdress', member: 1, port: 1 }],
-    ['a host as long as a page', { type: 'add', host: 'h'.repeat(256), port: 1 }],
-    ['a transfer to nobody', { type: 'transfer', to: -1 }],
+    ['an overlong host name', { type: 'add', host: 'h'.repeat(256), port: 1 }],
+    ['a negative transfer target', { type: 'transfer', to: -1 }],
   ])('is rejected as a whole if it has %s', (_, request) => {
     expect(() => parse(request)).toThrow(expect.objectContaining({ code: 'InvalidRequest' }));
   });

@@ -73,7 +73,7 @@ class Cluster {
 
   member(name: string): Member {
     const member = this.running.get(name);
-    if (member === undefined) throw new Error(`${name} does not run: ${this.failures.get(name)}`);
+    if (member === undefined) throw new Error(`${name} is not running: ${this.failures.get(name)}`);
     return member;
   }
 
@@ -215,7 +215,7 @@ describe('a member that may replace itself', () => {
     await cluster.expectVoters({ a: 1, b: 2, c: 4, [name]: 5 });
   });
 
-  it('waits if it was replaced within the hour, also after all members have restarted', async () => {
+  it('waits if it was replaced within the last hour, even after all members have restarted', async () => {
     const cluster = await bootstrap({ autoReplace: true }, 3_600_000);
     await cluster.wipe('c');
     cluster.start('c');
@@ -227,7 +227,7 @@ describe('a member that may replace itself', () => {
     expect(cluster.member('a').membership.nextMember).toBe(5);
   });
 
-  it('bootstraps no second cluster with another empty member', async () => {
+  it('does not bootstrap a second cluster with another empty member', async () => {
     const cluster = await bootstrap();
     await cluster.stop('a');
     for (const name of ['b', 'c']) await cluster.wipe(name);
@@ -321,7 +321,7 @@ it('autoReplace leaves the damaged files of a single member where they are', asy
   expect(readdirSync(dataDirectory)).toContain('log-1.wal');
 });
 
-it('a write at a member that was not added yet says so', async () => {
+it('a write to a member that has not been added yet fails with that explanation', async () => {
   const members = [{ name: 'a', id: 4, peerPort: await freePort() }];
   const member = await startMember({ name: 'a', members, join: true });
   await expect(member.put('key', 'value', { timeoutMs: 50 })).rejects.toThrow('waits to be added');

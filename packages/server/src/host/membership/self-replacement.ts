@@ -15,7 +15,10 @@ import type { EmbeddedOptions, HostOptions } from '../options.ts';
 
 /** Codes of errors after which a data directory can never be used again. */
 const UNUSABLE_DIRECTORY_CODES = [...LOG_DAMAGE, 'CorruptIdentity', 'CorruptSnapshot', 'DirectoryReplaced'];
-/** Maximum consecutive starts. Replacing an empty directory takes three; many more mean that the disk loses writes. */
+/**
+ * Maximum consecutive starts. Replacing an empty directory takes three; needing many more means that the disk is losing
+ * writes.
+ */
 const MAX_STARTS = 6;
 const POLL_MS = 20;
 /**
@@ -120,8 +123,8 @@ export class SelfReplacement {
     disk.onLost((error) => host.onStopped(error));
     host.onClose(() => this.#waitForSuccessorNotice());
     if (!this.isApplicant) return;
-    const needs = 'That needs a majority without this member. If it takes long, the log of the leader says why';
-    const waits = `This member waits for the leader to admit it in place of its former identity. ${needs}.`;
+    const needs = 'That needs a majority without this member. If it takes a long time, the log of the leader says why';
+    const waits = `This member is waiting for the leader to admit it in place of its former identity. ${needs}.`;
     host.clusterMembers.explainWaiting(waits);
     host.options.logger.warn({ code: 'AwaitsAdmission' }, `replacement: ${waits}`);
   }
@@ -166,7 +169,7 @@ export class SelfReplacement {
 
   /**
    * Durably records the id of the successor directory before requesting the replacement. The write fails if the whole
-   * directory is gone, which keeps the leader from admitting a directory that will never exist and then blocking
+   * directory is gone. Without that check, the leader could admit a directory that will never exist, and then block
    * replacements for an hour.
    */
   async #recordSuccessor(): Promise<void> {

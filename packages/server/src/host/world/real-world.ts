@@ -18,7 +18,7 @@ import {
 /** Node's maximum timer delay. */
 const MAX_TIMEOUT_MS = 2 ** 31 - 1;
 
-/** The driver as the world sees it. The `on…` methods only queue events. */
+/** The driver's interface for receiving events. The `on…` methods only queue events. */
 export interface EventSink {
   onFrame(from: number, frame: Uint8Array, directory: number): void;
   onDisk(token: number, result: DiskResult): void;
@@ -150,7 +150,7 @@ export class RealWorld implements World {
     this.schedule();
   }
 
-  /** Schedules a tick, which handles all events that arrive until then. */
+  /** Schedules a tick, which handles all events that have arrived by the time it runs. */
   schedule(): void {
     if (this.#isTickScheduled || this.#stopped) return;
     this.#isTickScheduled = true;

@@ -42,8 +42,8 @@ export interface Comparison {
 }
 
 /**
- * Compares the old database with the converted one. Calls `onPinned` once it holds a read snapshot, after which the
- * converted database may change.
+ * Compares the old database with the converted database. Calls `onPinned` as soon as a read snapshot is open, after
+ * which the converted database may change.
  */
 export function compareWithConverted(oldPath: string, convertedPath: string, onPinned: () => void): Comparison {
   const database = openDatabase(convertedPath, { readOnly: true });

@@ -4,7 +4,7 @@
  *
  * - A checkpoint overwrites only pages that are in the copied part of the WAL, and the WAL takes precedence.
  * - If the WAL was already fully checkpointed, SQLite may restart it, but does not change the database file. The
- *   copied part of the WAL is then invalid, which the last piece reports.
+ *   copied part of the WAL is then invalid, which the last chunk reports.
  */
 
 import { fstatSync, readSync } from 'node:fs';
@@ -20,12 +20,13 @@ import {
 
 const PIECE_BYTES = 256 * 1024;
 
+/** File descriptors of a database and its WAL. */
 export interface DatabaseFiles {
   readonly database: number;
   readonly log: number;
 }
 
-/** Streams the database and its WAL. The caller must have opened a read transaction, which `end` closes. */
+/** Streams the database and its WAL. The caller must have opened a read transaction, which `endTransaction` closes. */
 export function* streamCopy({ database, log }: DatabaseFiles, end: () => void): Generator<Uint8Array> {
   try {
     const databaseBytes = fstatSync(database).size;
@@ -66,7 +67,7 @@ function read(file: number, at: number, length: number): Buffer {
   return bytes;
 }
 
-/** Reads one piece. If a checkpoint has truncated the file, the missing pages are unused or in the WAL. */
+/** Reads one chunk. If a checkpoint has truncated the file, the missing pages are unused or in the WAL. */
 function readPiece(type: number, file: number, at: number, length: number): Uint8Array {
   const bytes = new Uint8Array(1 + length);
   bytes[0] = type;

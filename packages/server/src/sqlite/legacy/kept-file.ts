@@ -1,6 +1,6 @@
 /**
- * A member keeps its legacy database file after the conversion, because it may have rows that the converted database
- * lacks.
+ * A member keeps its legacy database file after the conversion, because the file may have rows that the converted
+ * database lacks.
  */
 import { renameSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -11,7 +11,7 @@ export function preConversionPath(legacyPath: string): string {
   return join(dirname(dirname(legacyPath)), 'before-conversion.db');
 }
 
-/** Durably moves the closed database out of its store directory, or deletes it if the option says so. */
+/** Durably moves the closed database out of its store directory, or deletes it if `discards` is set. */
 export function moveOutOfStore(legacyPath: string, { discards = false } = {}): void {
   const keptPath = preConversionPath(legacyPath);
   // The WAL remains if another connection has the database open.

@@ -66,8 +66,8 @@ export class LegacyDatabase {
   /** The connection for reads. Throws `StateDiverged` if this database differs from the leader's. */
   get reader(): Reader {
     if (!this.hasDiverged) return this.#reader;
-    const what = "This member's database differs from the leader's, through a fault of the previous release";
-    throw new PolderError('StateDiverged', `${what}. Finish the upgrade of all members, which replaces it.`);
+    const what = "This member's database differs from the leader's, because of a bug in the previous release";
+    throw new PolderError('StateDiverged', `${what}. Finish upgrading all members; the database is then replaced.`);
   }
 
   findMigration(name: string): string | null {
@@ -153,7 +153,7 @@ export class LegacyDatabase {
     return hasEffect;
   }
 
-  /** Rolls the work back unless it returns true. Throws only disk errors. */
+  /** Runs `work` in a savepoint, which is rolled back unless `work` returns true. Throws only disk errors. */
   #runInSavepoint(work: () => boolean): boolean {
     let hasSucceeded = false;
     this.#database.exec('savepoint attempt');

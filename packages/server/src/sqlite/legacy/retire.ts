@@ -1,4 +1,4 @@
-/** Compares a member's legacy database with the converted one, and moves it out of the store. */
+/** Compares a member's legacy database with the converted database, and moves the legacy file out of the store. */
 import { writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { PolderError } from '@polder/core';
@@ -11,7 +11,7 @@ import { moveOutOfStore, preConversionPath } from './kept-file.ts';
 const REPORT_FILE = 'conversion-differences.json';
 const TIMEOUT_MS = 3_600_000;
 
-/** Resolves when the file is moved. Throws if the member stops or replaces the machine first. */
+/** Resolves once the file has been moved. Throws if the member stops or replaces the machine first. */
 export async function retireLegacyDatabase(member: SqliteMember, machine: SqliteMachine): Promise<void> {
   const { legacy } = machine;
   if (legacy === null) return;

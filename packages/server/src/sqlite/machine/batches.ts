@@ -23,7 +23,10 @@ interface UnfinishedBatch {
 export class Batches {
   readonly #directory: string;
   readonly #replica: Replica;
-  /** Sequence number of the last batch in the file at startup. Replay skips the pages of all batches up to it. */
+  /**
+   * Sequence number of the last batch in the file at startup. Replay skips the pages of this batch and all earlier
+   * batches.
+   */
   readonly #fileSequence: number;
   #unfinishedBatch: UnfinishedBatch | null = null;
   #sequence: number;

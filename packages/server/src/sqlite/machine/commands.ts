@@ -20,16 +20,16 @@ export interface Outcome {
 }
 
 /**
- * A batch is the combined effect of several transactions, or of one migration. A large one is split into parts, one per
- * command.
+ * A batch is the combined effect of several transactions, or of one migration. A large batch is split into parts, and
+ * each part is one command.
  */
 export interface Part {
-  /** The sequence number of the state on which the batch was made, plus one. */
+  /** One more than the sequence number of the state on which the batch is based. */
   readonly sequence: number;
   /** Random, because several batches may compete for one sequence number. */
   readonly batchId: number;
   readonly index: number;
-  /** Checksum of the database on which the batch was made. */
+  /** Checksum of the database on which the batch is based. */
   readonly checksumBefore: number;
   /** Page numbers, each followed by its patch. */
   readonly patches: Uint8Array;

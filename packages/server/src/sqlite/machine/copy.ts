@@ -1,6 +1,6 @@
 /**
- * The stream in which a member's files are sent to another member. The first byte of each piece says which file it
- * belongs to.
+ * The stream in which a member's files are sent to another member. The first byte of each chunk identifies the chunk's
+ * file.
  */
 import { type FileHandle, open, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -14,7 +14,7 @@ export const REPLICA_FILE = 'replica.sqlite';
 export const LEGACY_FILE = 'database.sqlite';
 
 /**
- * The piece types. Version 0 understands only the first four. The state piece is sent before the spool, the file that
+ * The chunk types. Version 0 understands only the first four. The state chunk is sent before the spool, the file that
  * holds the parts of an unfinished batch.
  */
 export const PIECE = {
@@ -31,7 +31,7 @@ export function makePiece(type: number, bytes: Uint8Array): Uint8Array {
   return Buffer.concat([Uint8Array.of(type), bytes]);
 }
 
-/** Writes the pieces into an empty directory, durably. Throws `MalformedBytes` if the copy is incomplete. */
+/** Writes the chunks into an empty directory, durably. Throws `MalformedBytes` if the copy is incomplete. */
 export async function restoreCopy(directory: string, copy: AsyncIterable<Uint8Array>): Promise<void> {
   const names = new Map<number, string>([
     [PIECE.legacyDatabase, LEGACY_FILE],

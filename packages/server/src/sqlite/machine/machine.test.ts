@@ -84,7 +84,7 @@ async function restore(pieces: Iterable<Uint8Array>, directory = temporaryDirect
   return directory;
 }
 
-it.each([512, 4096, 65_536])('SQLite reads the published pages of %i bytes, also after a crash', async (pageSize) => {
+it.each([512, 4096, 65_536])('SQLite reads the published pages of %i bytes, even after a crash', async (pageSize) => {
   const STEP = fc.constantFrom(...Object.values(CHANGES), 'discard', 'crash');
   const property = fc.asyncProperty(fc.array(STEP, { maxLength: 8 }), async (steps) => {
     const [file, dataDirectory] = [join(temporaryDirectory(), 'first.db'), temporaryDirectory()];

@@ -46,8 +46,8 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
   #directory = '';
   readonly #components: Partial<{ -readonly [Name in keyof Components]: Components[Name] }> = {};
   /**
-   * The legacy database (state-machine version 0). It holds the data until the first batch, and is kept until it has
-   * been compared with the converted database.
+   * The legacy database (state-machine version 0). It holds the data until the first batch is applied, and is kept
+   * until it has been compared with the converted database.
    */
   legacy: LegacyDatabase | null = null;
   #usesPages = false;
@@ -58,8 +58,8 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
   #isClosed = false;
   damage: PolderError | null = null;
   /**
-   * The id of the batch that this member created. Its shadow (the private copy on which transactions run) already has
-   * the pages of that batch.
+   * The id of the batch that this member created. The member's shadow (the private copy on which transactions run)
+   * already has the pages of that batch.
    */
   ownBatchId = 0;
   /** Whether entries must wait, because the converted database is about to be compared with `legacy`. */
@@ -263,7 +263,8 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
   }
 
   onReplaced(successor: this): void {
-    // A replacement that is still at version 0 has its own legacy file, and that file is kept when it is converted.
+    // A successor that is still at version 0 has its own legacy file, which will be kept when the successor is
+    // converted.
     if (this.legacy !== null && successor.legacy === null) moveOutOfStore(this.legacy.path);
   }
 
@@ -271,8 +272,8 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
     if (this.#isClosed) return;
     this.#isClosed = true;
     const { reader, shadow, replica } = this.#components;
-    // The order matters: the last connection to close checkpoints the WAL into the database file, provided that it is
-    // writable.
+    // The order matters: the last connection to close checkpoints the WAL into the database file, but only if that
+    // connection is writable.
     for (const part of [this.legacy, reader, shadow, replica]) part?.close();
   }
 }

@@ -1,5 +1,5 @@
 /**
- * Spools the first parts of a large batch to a file, because the log may be compacted before the last one arrives. Each
+ * Spools the first parts of a large batch to a file, because the log may be compacted before the last part arrives. Each
  * record has a length (4 bytes), a CRC-32 (4 bytes) and the command.
  */
 import { appendFileSync, existsSync } from 'node:fs';

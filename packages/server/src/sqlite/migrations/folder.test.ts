@@ -30,7 +30,7 @@ it('reads the migrations that a drizzle-kit journal lists, in its order', async 
   ]);
 });
 
-it('sorts migration folders by name as Prisma does, also with timestamps of different lengths', async () => {
+it('sorts migration folders by name as Prisma does, even with timestamps of different lengths', async () => {
   const folder = createFolder({
     'migration_lock.toml': 'provider = "sqlite"',
     'notes.sql': 'select 9',
@@ -95,7 +95,7 @@ it.each<[string, Record<string, string | Uint8Array>, RegExp]>([
   ['a journal entry without its file', { 'meta/_journal.json': journal('0000_a') }, /0000_a\.sql.*missing/],
   ['a journal with a merge conflict', { 'meta/_journal.json': '<<<<<<< HEAD' }, /not JSON/],
   ['a journal without tags', { 'meta/_journal.json': '{"entries":[null]}' }, /"tag"/],
-  ['two migrations with one name', { '1.sql': '', '1.up.sql': '' }, /two migrations named "1"/],
+  ['two migrations with the same name', { '1.sql': '', '1.up.sql': '' }, /two migrations named "1"/],
   ['a mix of layouts', { '1.sql': '', '2/migration.sql': '' }, /one layout/],
   ['Latin-1', { '1.sql': Buffer.from("select 'é'", 'latin1') }, /1\.sql.*not UTF-8/],
 ])('rejects %s', async (_, files, message) => {

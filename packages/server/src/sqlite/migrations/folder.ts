@@ -43,7 +43,7 @@ const NATURAL_ORDER = new Intl.Collator('en', { numeric: true });
 /**
  * Returns the migrations of a folder, in the order in which they run:
  * - with `meta/_journal.json`, the files that it lists, in its order;
- * - with a `NAME/migration.sql` for each migration, these in the order of their names, as Prisma and drizzle-kit sort them;
+ * - with a `NAME/migration.sql` for each migration, those files sorted by NAME, as in Prisma and drizzle-kit;
  * - otherwise the `.sql` files in natural order (2 before 10), without down migrations.
  *
  * Throws `InvalidMigrationFolder` if the folder is missing or empty, or if one of its migrations cannot be read.
@@ -53,7 +53,7 @@ export async function readMigrations(path: string | URL): Promise<FolderMigratio
   const files = await listMigrations(folder);
   if (files.length === 0) {
     throw invalidFolderError(
-      `The folder ${folder} has no migrations. Pass the one with the .sql files or NAME/migration.sql.`,
+      `The folder ${folder} has no migrations. Pass the folder that contains the .sql files or NAME/migration.sql.`,
     );
   }
   const migrations = new Map<string, FolderMigration>();

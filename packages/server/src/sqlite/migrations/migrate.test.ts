@@ -11,7 +11,7 @@ const FAMILY = `create table parents (id integer primary key); insert into paren
   create table children (parent references parents on delete cascade); insert into children values (1)`;
 const ENDLESS = `create table half (a); ${numbersCte('9e18')} select count(*) from n`;
 
-it('named migrations run once and in order, although all members migrate concurrently', async () => {
+it('named migrations run once and in order, even if all members migrate concurrently', async () => {
   const all = await new SqliteCluster().startAll();
   const migrations: Migration[] = [
     { name: 'create', sql: 'create table log (text, value default (random() % 1000))' },
@@ -59,7 +59,7 @@ describe('foreign keys', () => {
     expect(await queryColumn(db, 'select parent from children')).toEqual([1]);
   });
 
-  it('an existing violation is tolerated, but a new one that replaces it is not', async () => {
+  it('an existing violation is tolerated, but swapping it for a new violation is not', async () => {
     const [file, dataDirectory] = [join(temporaryDirectory(), 'old.db'), temporaryDirectory()];
     new DatabaseSync(file).exec(
       `pragma foreign_keys = off; ${FAMILY}; delete from children; insert into children (rowid, parent) values (5, 7), (6, 1)`,

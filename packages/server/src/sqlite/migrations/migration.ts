@@ -63,7 +63,7 @@ export function planMigrations(
   if (last < 0)
     throw new PolderError(
       'InvalidOptions',
-      `The baseline ${JSON.stringify(baseline)} names none of the migrations. Give one of their names.`,
+      `The baseline ${JSON.stringify(baseline)} does not match any migration. Pass the name of a migration.`,
     );
   return planned.map((migration, at) => (at <= last ? { ...migration, source: null } : migration));
 }

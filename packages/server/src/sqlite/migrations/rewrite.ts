@@ -27,7 +27,7 @@ export type RunJob = <Type extends JobType>(job: Job<Type>) => Promise<JobResult
 export interface Rewrite {
   readonly name: string;
   /**
-   * Whether the rewrite is unnecessary. It is called when this member is up to date, and again under the write lock.
+   * Returns whether the rewrite is unnecessary. Called when this member is up to date, and again under the write lock.
    */
   readonly isDone: (machine: SqliteMachine) => boolean;
   /** True only for the conversion, the one rewrite that may run on an unconverted database. */
@@ -51,7 +51,7 @@ export class Rewriter {
   readonly #timers: NodeJS.Timeout[];
   #subprocess = new Subprocess();
   #progress = { name: '', stage: 'waiting' as MigrationProgress['stage'], startedMs: 0, bytes: (): number => 0 };
-  /** Whether the last part of a batch was proposed, so that its outcome is unknown. */
+  /** Whether the last part of a batch has been proposed, in which case the batch's outcome is unknown. */
   #mayBeApplied = false;
 
   private constructor(member: SqliteMember, lock: WriteLock, options: RewriterOptions) {
@@ -178,7 +178,7 @@ export class Rewriter {
     try {
       this.#options.onProgress?.({ name, stage, bytes: bytes(), elapsedMs: Math.round(performance.now() - startedMs) });
     } catch (error) {
-      this.#member.logger.warn({ err: error }, 'the callback onProgress has thrown');
+      this.#member.logger.warn({ err: error }, 'the onProgress callback threw');
     }
   }
 

@@ -97,7 +97,7 @@ export class MigrationSession {
 interface Violation {
   readonly table: string;
   readonly parent: string;
-  /** The values of the dangling foreign key. Unlike names and rowids, they survive a rebuild of the table. */
+  /** The values of the dangling foreign key. Unlike names and rowids, these values survive a rebuild of the table. */
   readonly key: string;
 }
 

@@ -30,7 +30,7 @@ export type { DrizzleTransaction, RunResult };
 
 export interface DrizzleOptions<Tables extends Schema = Record<string, never>>
   extends Omit<DrizzleConfig<Tables>, 'cache'> {
-  /** Timeout of each statement and batch. Default: that of `db.execute`. */
+  /** Timeout for each statement and batch. Default: the same as for `db.execute`. */
   readonly timeoutMs?: number;
 }
 
@@ -89,7 +89,7 @@ export class ReplicatedDrizzle<Tables extends Schema = Record<string, never>> ex
   }
 
   /**
-   * Defines a transaction like `db.transaction`, but `run` receives a Drizzle instance. It may await only the queries
+   * Defines a transaction like `db.transaction`, but `run` receives a Drizzle instance, and may await only the queries
    * of that instance. The default version also covers the columns in the `schema` option, because a leader with an
    * older schema would silently drop the values of columns that it does not know.
    */

@@ -185,7 +185,7 @@ describe('transactions', () => {
     await expect(run()).rejects.toMatchObject({ errcode: 2067 });
   });
 
-  it('a transaction fails without effect if it awaits anything else, or uses the outer instance', async () => {
+  it('a transaction fails without effect if it awaits a non-query, or uses the outer instance', async () => {
     const [a] = await startWithTables();
     const run = a.namedTransaction('run', async (tx, waits: boolean) => {
       await add(tx, 'inner');

@@ -14,7 +14,7 @@ import { defineTransaction } from './named-transaction.ts';
 export interface KyselyOptions extends Omit<KyselyConfig, 'dialect'> {
   /** Return all integers as BigInts. Default: only those that a number cannot hold exactly. */
   readonly readBigInts?: boolean;
-  /** Timeout of each statement. Default: that of `db.execute`. */
+  /** Timeout for each statement. Default: the same as for `db.execute`. */
   readonly timeoutMs?: number;
 }
 
@@ -45,8 +45,8 @@ export class ReplicatedKysely<Tables> extends Kysely<Tables> {
   }
 
   /**
-   * Defines a transaction like `db.transaction`, but `run` receives a Kysely instance. It may await only the queries of
-   * that instance, whose own transactions are savepoints.
+   * Defines a transaction like `db.transaction`, but `run` receives a Kysely instance, and may await only the queries
+   * of that instance. Transactions started on the instance become savepoints.
    */
   namedTransaction<Args extends unknown[], Result>(
     name: string,

@@ -1,6 +1,6 @@
 /**
- * Runs an ORM's code in a named transaction. A forgotten `await` must fail only the call. As an unhandled rejection it
- * would crash the leader, and then each new leader on which the call is retried.
+ * Runs an ORM's code in a named transaction. A forgotten `await` must fail only that call. An unhandled rejection would
+ * crash the leader, and then each new leader on which the call is retried.
  */
 import { checkArgument, FUNCTION } from '../../base/arguments.ts';
 import { OperationError } from '../../base/errors.ts';
@@ -43,7 +43,7 @@ class Attempt {
   readonly execute: Executor = async (text, values) => {
     if (!this.#isDraining) return executeStatement(this.#sql, { text, values, readBigInts: true });
     this.#strayStatement ??= text;
-    // Nobody would handle a rejection, so the code that issued the statement never resumes.
+    // Return a promise that never settles, because nothing would handle a rejection.
     return new Promise<never>(() => undefined);
   };
 

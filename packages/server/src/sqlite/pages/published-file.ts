@@ -1,6 +1,7 @@
 /**
- * An SQLite database in WAL mode into which Polder writes pages itself, while ordinary connections read it. A connection
- * holds SQLite's write lock all the time, which keeps other programs from changing the file or restarting its WAL.
+ * An SQLite database in WAL mode into which Polder writes pages directly, while ordinary connections read from it. One
+ * connection permanently holds SQLite's write lock, which keeps other programs from changing the file or restarting its
+ * WAL.
  */
 import { randomBytes } from 'node:crypto';
 import { closeSync, fstatSync, fsync, fsyncSync, openSync } from 'node:fs';

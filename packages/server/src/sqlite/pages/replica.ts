@@ -104,7 +104,7 @@ export class Replica {
 
   #readVerified(read: PageReader, checksums: PageChecksums, first: number, count: number): Buffer {
     if (this.#isClosed)
-      throw new PolderError('Stopped', `${this.path} is closed, because its member stops or has replaced it.`);
+      throw new PolderError('Stopped', `${this.path} is closed, because its member is stopping or has replaced it.`);
     const pages = read(first, count);
     for (const [pageNumber, page] of this.#split(first, pages)) {
       if (checksumPage(pageNumber, page) !== checksums.get(pageNumber))

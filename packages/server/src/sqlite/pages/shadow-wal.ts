@@ -24,7 +24,10 @@ export class ShadowWal {
   readonly frames = new Map<number, number>();
   /** Size of the database after the newest commit. */
   pageCount: number;
-  /** Whether frames of a rolled-back transaction follow the newest commit, which each `follow` must skip. */
+  /**
+   * Whether the newest commit is followed by frames of a rolled-back transaction. Each call to `follow` must skip those
+   * frames.
+   */
   hasDeadFrames = false;
 
   constructor(path: string, pageSize: number, pageCount: number) {

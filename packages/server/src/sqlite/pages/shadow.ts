@@ -1,6 +1,6 @@
 /**
- * A private copy of the replica, on which SQL runs before its effect is replicated. It is never synced, and whatever is
- * wrong with it is restored from the replica.
+ * A private copy of the replica, on which SQL runs before its effect is replicated. It is never synced, and any page that is
+ * stale or corrupt is restored from the replica.
  *
  *   idle ── connect ──► connected ── disconnect ──► idle       (transactions, in this process)
  *   idle ── lend ─────► lent ─────── takeBack ────► idle       (migrations, in a child process)
@@ -61,7 +61,7 @@ export class Shadow {
 
   #assertOpen(): void {
     if (this.#isClosed)
-      throw new PolderError('Stopped', `${this.path} is closed, because its member stops or has replaced it.`);
+      throw new PolderError('Stopped', `${this.path} is closed, because its member is stopping or has replaced it.`);
   }
 
   /** Marks pages for copying from the replica. Called for the pages of a batch that was not created on this shadow. */
@@ -267,8 +267,8 @@ export class Shadow {
   }
 
   /**
-   * Ends the loan. `isReplicated` says whether the replica has the borrower's changes. The borrower must have closed
-   * the file or exited.
+   * Takes the file back from the borrower, which must have closed the file or exited. `isReplicated` says whether the
+   * replica has the borrower's changes.
    */
   takeBack(isReplicated: boolean): void {
     this.#isLent = false;

@@ -55,8 +55,8 @@ export class Connection {
 export class Scope {
   readonly #connection: Connection;
   /**
-   * The open iterators with their statements. An open iterator holds a read transaction, and its statement must outlive
-   * it.
+   * The open iterators with their statements. An open iterator holds a read transaction, and the statement must outlive
+   * the iterator.
    */
   readonly #iterators = new Map<Iterator<unknown>, StatementSync>();
   #hasEnded = false;
@@ -96,7 +96,7 @@ export class Scope {
       all: (...values) => this.#runInScope(() => statement.all(...(values as []))),
       run: (...values) => this.#runInScope(() => statement.run(...(values as []))),
       columns: () => this.#runInScope(() => requireColumnSupport(statement).columns()),
-      // Compile a separate statement, because another use of the cached one would reset the iterator.
+      // Compile a separate statement, because another use of the cached statement would reset the iterator.
       iterate: (...values) =>
         this.#runInScope(() => this.#iterate(this.#connection.compile(text, options), values as [])),
     };

@@ -1,6 +1,6 @@
 /**
- * Errors for work that a transaction's function starts outside its scope. Such code often lacks an `await`, so the
- * rejection is unhandled. That would crash the leader, and then each new leader on which the call is retried.
+ * Errors for work that a transaction's function starts outside its scope. Such code often lacks an `await`, and an
+ * unhandled rejection would crash the leader, and then each new leader on which the call is retried.
  */
 import { OperationError } from '../../base/errors.ts';
 
@@ -15,11 +15,14 @@ export function lateStatementError(context: string): OperationError {
 }
 
 export function nestedCallError(): OperationError {
-  const what = 'A transaction called another one, or used db or the outer ORM instance. Nothing was changed';
-  return createMisuseError('StatementRefused', `${what}. Use the first argument of its function instead.`);
+  const what = 'A transaction called another transaction, or used db or the outer ORM instance. Nothing was changed';
+  return createMisuseError('StatementRefused', `${what}. Use the transaction handle passed to the callback instead.`);
 }
 
-/** Creates the error. Until the next event loop iteration, an unhandled rejection with it only emits a warning. */
+/**
+ * Creates the error. If it causes an unhandled rejection before the next event loop iteration, only a warning is
+ * emitted.
+ */
 function createMisuseError(code: string, message: string): OperationError {
   const error = new OperationError(code, 'notApplied', message);
   misuseErrors.add(error);

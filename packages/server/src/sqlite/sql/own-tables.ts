@@ -29,8 +29,8 @@ export function createOwnTables(database: DatabaseSync): void {
 }
 
 /**
- * Makes this connection reject changes to Polder's tables. Updates of `polder_state` are not blocked, because
- * `STORE_SEQUENCE` needs them and overwrites any others.
+ * Makes this connection reject changes to Polder's tables. Updates of `polder_state` are allowed, because
+ * `STORE_SEQUENCE` is itself an update, and overwrites any other update.
  */
 export function guardOwnTables(database: DatabaseSync): void {
   for (const [table, change] of GUARDED_CHANGES) {

@@ -58,7 +58,7 @@ export function checkStatement(text: string, context: SqlContext): StatementKind
   }
   if (context === 'transaction' && isTransactionControl) {
     const remedy = 'Put the statements into a function for db.transaction(name, run), and throw to roll back';
-    reject(`${verb.toUpperCase()} is not allowed, because transactions begin and end by themselves. ${remedy}.`);
+    reject(`${verb.toUpperCase()} is not allowed, because transactions begin and end automatically. ${remedy}.`);
   }
   if (context === 'transaction' && verb === 'vacuum')
     reject('VACUUM cannot run inside a transaction. Use db.vacuum().');
@@ -88,7 +88,7 @@ function checkPragma(head: readonly string[], context: SqlContext, reject: (prob
     reject(`PRAGMA ${name} is not allowed, because Polder manages the database's storage. Remove the statement.`);
   }
   if (context === 'read')
-    reject(`PRAGMA ${name} is not allowed in a read, because it changes something. Use a transaction.`);
+    reject(`PRAGMA ${name} is not allowed in a read, because it has side effects. Use a transaction.`);
   if (name === 'foreign_keys') return 'foreignKeys';
   return TRANSACTIONAL_PRAGMAS.has(name) ? 'pragma' : 'setting';
 }

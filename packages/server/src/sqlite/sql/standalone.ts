@@ -1,4 +1,4 @@
-/** Calls do not share a connection. These checks reject statements that would silently rely on a shared one. */
+/** Calls do not share a connection. These checks reject statements that would silently rely on a shared connection. */
 import { OperationError } from '../../base/errors.ts';
 import { leadingWords, tokenize } from './tokens.ts';
 

@@ -1,4 +1,4 @@
-/** Splits SQL into tokens and statements, as far as Polder's rules need it. */
+/** Splits SQL into tokens and statements, in just enough detail for Polder's statement checks. */
 
 export interface Token {
   /** The token's text, in lower case and without quotes. */
@@ -32,7 +32,7 @@ export function* tokenize(text: string): Generator<Token> {
   }
 }
 
-/** Returns up to `count` tokens of the first statement, after a leading EXPLAIN. */
+/** Returns up to `count` tokens of the first statement, skipping a leading EXPLAIN. */
 export function leadingWords(text: string, count: number): string[] {
   const words: string[] = [];
   for (const { value, isQuoted } of tokenize(text)) {

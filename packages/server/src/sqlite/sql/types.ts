@@ -1,4 +1,4 @@
-/** The interface through which transactions and reads use the database. It works like that of `node:sqlite`. */
+/** The interface through which transactions and reads use the database. It mirrors the `node:sqlite` API. */
 import type { SQLInputValue, SQLOutputValue, StatementColumnMetadata } from 'node:sqlite';
 
 export type { SQLInputValue, SQLOutputValue };

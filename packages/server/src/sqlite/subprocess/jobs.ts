@@ -1,4 +1,4 @@
-/** The jobs of the child process: work that may take long, and so must not block the member and must be killable. */
+/** The jobs of the child process. They may take a long time, so they must not block the member and must be killable. */
 import { truncateSync } from 'node:fs';
 import type { DatabaseSync } from 'node:sqlite';
 import { adoptDatabase, compareWithConverted } from '../legacy/convert.ts';
@@ -52,7 +52,10 @@ export const JOBS = {
     checkpointer.database.exec('pragma wal_checkpoint(passive)');
   },
 
-  /** Prepares a private copy of any database for use as a replica. Returns the integrity problems that prevent that. */
+  /**
+   * Prepares a private copy of any database for use as a replica. If the integrity check fails, returns the problems
+   * that it found.
+   */
   adopt: ({ path }: { path: string }): string[] =>
     withDatabase(path, false, (database) => {
       // Rows that violate a CHECK constraint are not corruption: `pragma ignore_check_constraints` lets them in.

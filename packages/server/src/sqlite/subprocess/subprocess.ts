@@ -1,4 +1,7 @@
-/** Runs jobs in a child process, one after another. Killing it is the only way to interrupt a statement of `node:sqlite`. */
+/**
+ * Runs jobs in a child process, one at a time. Killing the process is the only way to interrupt a `node:sqlite`
+ * statement.
+ */
 import { type ChildProcess, fork } from 'node:child_process';
 import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -139,7 +142,7 @@ export class Subprocess {
 }
 
 function subprocessError(what: string, cause?: unknown): OperationError {
-  const remedy = 'Nothing was changed. Check that this process may start others, and that memory is free';
+  const remedy = 'Nothing was changed. Check that this process may spawn child processes, and that enough memory is free';
   return new OperationError('SubprocessFailed', 'notApplied', `The child process for SQLite ${what}. ${remedy}.`, {
     cause,
   });

@@ -1,6 +1,7 @@
 /**
- * A member in a process of its own, which transfers money between accounts and reports each acknowledged transfer to its
- * parent. argv holds its options. It starts on its first message, so that the parent can keep spare processes ready.
+ * A member that runs in its own process. It transfers money between accounts, and reports each acknowledged transfer to
+ * the parent process. Its options come from argv. It starts only on its first message, so that the parent can keep
+ * spare processes ready.
  */
 import { createHash, randomBytes, randomInt, randomUUID } from 'node:crypto';
 import { once } from 'node:events';
@@ -30,11 +31,11 @@ export type ToMember = 'start' | 'stop' | 'audit';
 const CALLERS = 4;
 const ACCOUNTS = 20;
 const ATTACHMENTS = 6;
-/** More than one log entry holds. */
+/** Larger than what fits in one log entry. */
 const MIN_ATTACHMENT_BYTES = 1_100_000;
 const MAX_BACKOFF_MS = 20_000;
 const WAITING = { timeoutMs: 120_000 };
-/** A short log, so that the database file soon is the only copy of a transaction. */
+/** Keeps the log short, so that the database file soon holds the only copy of a transaction. */
 const SIZES = { segmentBytes: 256 * 1024, snapshotEntries: 100, trailingEntries: 100, trailingBytes: 4 * 1024 * 1024 };
 const SCHEMA = `
   create table accounts (id integer primary key, balance integer not null);
@@ -51,11 +52,12 @@ const options = JSON.parse(process.argv[2] ?? '') as SqliteOptions;
 await recordSyncs(options.dataDirectory);
 // A static import would let modules capture fsync before it is intercepted.
 const { replicatedSqlite } = await import('../index.ts');
-// Node would write its compile cache only at a regular exit.
+// Otherwise Node would write its compile cache only on a normal exit.
 flushCompileCache();
 await started;
 
-// A member would repair damage from the leader, and so hide it. But no fault of this test may cause any.
+// Exit on any report of corruption. No fault in this test should cause corruption, and a repair from the leader would
+// hide it.
 const write = (line: string): void => {
   process.stdout.write(line);
   if (reportsDamage(line)) process.exit(1);

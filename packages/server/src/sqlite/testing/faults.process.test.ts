@@ -90,7 +90,7 @@ class MemberProcess {
   }
 
   async request(request: ToMember, response: FromMember['type']): Promise<FromMember> {
-    await waitUntil('a start', () => this.#received.get('started') ?? null);
+    await waitUntil('the member to start', () => this.#received.get('started') ?? null);
     this.child.send(request);
     return waitUntil(`the response to "${request}"`, () => this.#received.get(response) ?? null);
   }

@@ -1,17 +1,18 @@
 /**
- * Simulates a power loss on a member's files. The member's process records its fsyncs, and after it was killed, its
- * parent damages what they did not cover. What is simulated:
+ * Simulates a power loss on a member's files. The member's process records its fsyncs. After killing that process, the
+ * parent damages all data that no fsync covered. What is simulated:
  *
- * - Node's fsyncs on the main thread are observed. One covers what was written before it began, and counts once it ended.
- * - Append-only files, such as the log's segments, are truncated at a random point after their synced size. A file in the
- *   data directory may vanish if the directory was not synced since its creation.
- * - SQLite's own writes and fsyncs are native, and invisible to Node. They are inferred from its wal-index: SQLite syncs
- *   the WAL before a checkpoint, so frames that a checkpoint has begun to copy count as durable. The rest of the
- *   replica's WAL that Node has not synced is truncated, or loses random sectors.
- * - All other files beside the replica (wal-indexes and scratch databases) lose random sectors anywhere.
+ * - Node's fsyncs on the main thread are observed. An fsync covers the writes made before it began, and counts only
+ * once it has completed.
+ * - Append-only files, such as log segments, are truncated at a random point after their synced size. A file in the
+ * data directory may vanish if the directory has not been synced since the file was created.
+ * - SQLite's own writes and fsyncs are native, and invisible to Node. They are inferred from the wal-index: SQLite
+ * syncs the WAL before a checkpoint, so frames that a checkpoint has begun to copy count as durable. The rest of the
+ * replica's WAL, unless Node has synced it, is truncated or loses random sectors.
+ * - All other files next to the replica (wal-indexes and scratch databases) lose random sectors anywhere.
  *
- * Not simulated: lost writes to the replica's main file, which trusts SQLite's checkpoint to sync it before the WAL is
- * reused; old content that reappears after an overwrite or truncation; and lost renames and removals.
+ * Not simulated: lost writes to the replica's main file (SQLite's checkpoint is trusted to sync that file before the
+ * WAL is reused); old content that reappears after an overwrite or truncation; and lost renames and removals.
  */
 import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
@@ -41,19 +42,19 @@ export interface Losses {
   walBytes: number;
 }
 
-/** Inode numbers alone are reused too quickly. */
+/** Identifies a file by inode and creation time, because inode numbers are reused quickly. */
 const idOf = ({ ino, birthtimeMs }: fs.Stats): string => `${ino}@${birthtimeMs}`;
 const journalOf = (dataDirectory: string): string => `${dataDirectory}.syncs`;
 const statOf = (path: string): fs.Stats | undefined => fs.statSync(path, { throwIfNoEntry: false });
 
 /**
- * Records the fsyncs of this process beside the data directory. The records outlast it, as the page cache does. Call it
- * before the member's modules are loaded.
+ * Records this process's fsyncs in a journal next to the data directory. The journal survives a kill, because the page
+ * cache outlives the process. Must be called before the member's modules are loaded.
  */
 export async function recordSyncs(dataDirectory: string): Promise<void> {
   const journal = fs.openSync(journalOf(dataDirectory), 'a');
   const begin = (fd: number): (() => void) => {
-    // The leading line break separates it from a record that a kill has cut short.
+    // The leading newline separates this record from an earlier record that a kill may have truncated.
     const line = `\n${JSON.stringify(describeSync(fd, dataDirectory))}`;
     return () => void fs.writeSync(journal, line);
   };
@@ -93,10 +94,10 @@ function describeSync(fd: number, dataDirectory: string): SyncRecord {
   }
   const header = Buffer.alloc(WAL.headerBytes);
   try {
-    // Opening the file again would not do: closing any descriptor releases SQLite's POSIX locks.
+    // Read through the same descriptor, because closing a second descriptor would release SQLite's POSIX locks.
     fs.readSync(fd, header, 0, header.length, 0);
   } catch {
-    // It is open only for writing, so it is not the WAL in use.
+    // The descriptor is write-only, so the file is not the active WAL.
     return record;
   }
   return { ...record, salts: header.toString('hex', WAL.salts, WAL.salts + SALTS_BYTES) };
@@ -114,7 +115,7 @@ export function losePower(dataDirectory: string, random: SeededRandom, losses: L
   const synced = readJournal(dataDirectory);
   const entries = synced.get(idOf(fs.statSync(dataDirectory)))?.entries ?? [];
   const files = listFiles(dataDirectory);
-  // The replica's WAL comes first, because its wal-index is still needed for it.
+  // Damage the replica's WAL first, because that step needs an intact wal-index.
   for (const path of files.filter((each) => basename(each) === `${REPLICA}-wal`)) {
     const durableBytes = durableWalBytes(path, synced.get(idOf(fs.statSync(path))));
     losses.walBytes += (random.chance(0.5) ? loseTail : loseSectors)(path, durableBytes, random);
@@ -183,7 +184,7 @@ function loseTail(path: string, durableBytes: number, random: SeededRandom): num
   return lostBytes;
 }
 
-/** Zeroes a few sectors, as if later writes had reached the disk before these. Returns the number of bytes lost. */
+/** Zeroes a few sectors, as if the disk had reordered writes. Returns the number of bytes lost. */
 function loseSectors(path: string, durableBytes: number, random: SeededRandom): number {
   const { size } = fs.statSync(path);
   if (size <= durableBytes) return 0;

@@ -37,7 +37,7 @@ export function encodeValue(value: unknown): Uint8Array {
   return serialize(value);
 }
 
-/** Deserializes a copy of the bytes, because byte arrays in the result would otherwise share their memory. */
+/** Deserializes a copy of the bytes, because byte arrays in the result would otherwise alias the input. */
 export function decodeValue(bytes: Uint8Array): unknown {
   return deserialize(new Uint8Array(bytes));
 }

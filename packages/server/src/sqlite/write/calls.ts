@@ -137,7 +137,7 @@ export class PendingTransactions {
       if (threw) waiting.reject(restoreError(decodeValue(value) as ErrorFields, 'TransactionFailed'));
       else waiting.resolve(decodeValue(value));
     } catch {
-      waiting.reject(resultLostError("this member's Node cannot decode what the leader's newer one has encoded"));
+      waiting.reject(resultLostError("this member cannot decode what the leader's newer Node version has encoded"));
     }
   }
 
@@ -162,7 +162,7 @@ function encodeArguments(values: readonly unknown[]): Uint8Array {
     throw new OperationError('InvalidCommand', 'notApplied', message, { cause });
   }
   if (args.length <= MAX_ARGS_BYTES) return args;
-  const message = `The arguments have ${args.length} bytes, and at most ${MAX_ARGS_BYTES} are allowed. Nothing was changed.`;
+  const message = `The arguments total ${args.length} bytes, and at most ${MAX_ARGS_BYTES} are allowed. Nothing was changed.`;
   throw new OperationError('CommandTooLarge', 'notApplied', message);
 }
 

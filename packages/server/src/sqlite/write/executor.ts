@@ -112,13 +112,13 @@ export class BatchExecutor {
   }
 
   /**
-   * The shadow is restored after each failure. If failures continue, the disk is full or broken, so a leader hands over
-   * leadership.
+   * Records a failed batch. The shadow is restored after each failure, so repeated failures mean that the disk is full
+   * or broken. In that case a leader transfers leadership.
    */
   #onFailure(error: unknown): void {
     const member = this.#member;
     if (this.#failures++ % MAX_FAILURES === 0)
-      member.logger.warn({ err: error }, 'transactions could not run, and are retried');
+      member.logger.warn({ err: error }, 'transactions could not run and will be retried');
     if (this.#failures % MAX_FAILURES === 0 && member.isLeader) member.host.transferLeadership().catch(() => undefined);
   }
 
@@ -186,7 +186,7 @@ function tooLargeOutcome(id: CallId, bytes: number): Outcome {
   return {
     id,
     threw: true,
-    value: encodeValue({ code: 'TransactionTooLarge', message: `${what}. Use several, or a migration.` }),
+    value: encodeValue({ code: 'TransactionTooLarge', message: `${what}. Split the transaction, or use a migration.` }),
   };
 }
 

@@ -1,6 +1,6 @@
 /**
- * Keeps a transaction's function from calling other transactions, which would commit independently, and again on each
- * retry.
+ * Keeps a transaction's function from calling other transactions. A nested call would commit independently, and would
+ * commit again on each retry.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { types } from 'node:util';

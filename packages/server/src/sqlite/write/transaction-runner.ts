@@ -29,7 +29,7 @@ export class TransactionRunner {
   readonly #connection: Connection;
   readonly #statements: Readonly<Record<'begin' | 'commit' | 'storeSequence', StatementSync>>;
   readonly #endedTemporaryTables: Set<string>;
-  /** Whether a call has left state in the connection, so that it must not be reused. */
+  /** Whether a call has left state in the connection, in which case the connection must not be reused. */
   isTainted = false;
   /** Whether the last call failed because the shadow could not be read or written. */
   hasStorageError = false;
@@ -136,7 +136,10 @@ export class TransactionRunner {
   }
 }
 
-/** Waits for microtasks and `process.nextTick`, but for no timer or I/O, so that the outcome never depends on timing. */
+/**
+ * Awaits the promise, allowing microtasks and `process.nextTick` but not timers or I/O, so that the outcome never
+ * depends on timing.
+ */
 async function settleWithoutEventLoop(promise: unknown): Promise<unknown> {
   const { promise: suspended, reject } = Promise.withResolvers<never>();
   let isSettled = false;

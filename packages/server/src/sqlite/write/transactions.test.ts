@@ -39,7 +39,7 @@ describe('a transaction that fails changes nothing, and does not affect the rest
 
   it.each<[string, (sql: Sql) => unknown, object]>([
     ['a unique index', (sql) => add(sql, 'before'), { code: 'ERR_SQLITE_ERROR', errcode: 2067 }],
-    ['a deferred key', runSql('insert into replies values (99)'), { errcode: 787 }],
+    ['a deferred foreign key', runSql('insert into replies values (99)'), { errcode: 787 }],
     ['a rollback by a trigger, which the function catches', catchRollback, { message: 'spam', errcode: 1811 }],
     [
       "an ORM's error",
@@ -54,18 +54,18 @@ describe('a transaction that fails changes nothing, and does not affect the rest
     ['COMMIT', runSql('/* now */ commit'), refusalMatching(/db\.transaction/)],
     ['ATTACH', runSql("attach ':memory:' as other"), refusalMatching(/ATTACH/)],
     ['VACUUM', runSql('vacuum'), refusalMatching(/db\.vacuum/)],
-    ['a pragma about storage', runSql('explain pragma main."journal_mode" = off'), refusalMatching(/journal_mode/)],
+    ['a storage pragma', runSql('explain pragma main."journal_mode" = off'), refusalMatching(/journal_mode/)],
     [
       'a temporary trigger',
       runSql('create temp trigger t after delete on notes begin select 1; end'),
       refusalMatching(/temporary/),
     ],
     [
-      "a change of Polder's rows",
+      "a change to Polder's rows",
       runSql('delete from polder_migrations'),
       { message: expect.stringMatching(/tables of Polder/) },
     ],
-    ["a change of Polder's tables", runSql('drop table [POLDER_STATE]'), refusalMatching(/tables of Polder/)],
+    ["a change to Polder's tables", runSql('drop table [POLDER_STATE]'), refusalMatching(/tables of Polder/)],
   ])('%s', async (_, run, error) => {
     const { db, add: addAlone, readTexts } = await start();
     const failing = db.transaction('failing', (sql) => {
@@ -111,7 +111,7 @@ it('a transaction that calls another one fails, and neither has an effect', asyn
   expect(await readTexts()).toEqual(['after']);
 });
 
-it('a statement throws after its transaction has ended, also inside the next one', async () => {
+it('a statement throws after its transaction has ended, even inside the next transaction', async () => {
   const { db, readTexts } = await start();
   let leakedStatement: Statement | undefined;
   const keep = db.transaction('keep', (sql) => {
@@ -157,7 +157,7 @@ it('pragmas and temporary tables end with their transaction', async () => {
   });
 });
 
-it('a statement can be used while an iterator over the same string is open', async () => {
+it('a statement can be used while an iterator over the same SQL is open', async () => {
   const { db, add: addAlone } = await start();
   await Promise.all(['a', 'b'].map((text) => addAlone(text)));
   const pairs = db.transaction('pairs', (sql) => {

@@ -1,6 +1,7 @@
 /**
- * Lets one member at a time execute a batch of transactions. The leader grants the lock in FIFO order. It is only an
- * optimization: if two members believe that they hold it, the first batch in the log wins and the other member retries.
+ * Lets one member at a time execute a batch of transactions. The leader grants the lock in FIFO order. The lock is only
+ * an optimization: if two members believe that they hold it, the first batch in the log wins and the other member
+ * retries.
  */
 import { randomInt } from 'node:crypto';
 import type { LockFrame } from './frames.ts';

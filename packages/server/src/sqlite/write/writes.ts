@@ -118,7 +118,7 @@ export class WriteRouter {
     if (writer === sqliteVersion() || writer === this.#writerSqliteVersion) return;
     this.#writerSqliteVersion = writer;
     const message =
-      'another member writes with another version of SQLite, which may compute indexed expressions differently';
+      'another member writes with a different version of SQLite, which may compute indexed expressions differently';
     this.#member.logger.warn({ writer, own: sqliteVersion() }, `${message}: run the same version of Node everywhere`);
   }
 

@@ -42,7 +42,7 @@ it('a backup has a size that etcdctl accepts, and contains the snapshot', async 
   }
 });
 
-it('an incomplete or damaged backup, or another file, is rejected', async () => {
+it('an incomplete or damaged backup, or an unrelated file, is rejected', async () => {
   const backup = await makeBackup(makeSnapshot(700));
   const damagedAt = (at: number): Uint8Array => backup.map((byte, i) => (i === at ? byte ^ 1 : byte));
   const damaged = [0, 699, 700, 1_000, 1_016, 1_024, backup.length - 1].map(damagedAt);

@@ -74,8 +74,8 @@ export class Backup {
 }
 
 /**
- * Yields the snapshot in a backup file, piece by piece. Throws `UnknownFormat` or `MalformedBytes`; damage may be found
- * only after the last piece.
+ * Yields the snapshot in a backup file, chunk by chunk. Throws `UnknownFormat` or `MalformedBytes`. Corruption may not
+ * be detected until after the last chunk.
  */
 export async function* readBackup(path: string): AsyncGenerator<Uint8Array, void, void> {
   checkArgument(TEXT, path, 'path', "readBackup('store.backup')");
@@ -118,11 +118,11 @@ async function readSnapshotLength(file: FileHandle, size: number): Promise<numbe
   return Number(length);
 }
 
-/** Explains why a file is not a complete backup. Earlier versions wrote a snapshot without anything after it. */
+/** Explains why a file is not a complete backup. Earlier versions wrote a snapshot without a trailer. */
 async function invalidBackupError(file: FileHandle, size: number): Promise<PolderError> {
   const start = await readAt(file, 0, Math.min(size, MAGIC.length));
   if (Buffer.from(start).toString('latin1') !== MAGIC) {
-    const message = 'This is not a backup of Polder. Choose a file that "polder snapshot save" wrote.';
+    const message = 'This is not a Polder backup. Choose a file that "polder snapshot save" wrote.';
     return new PolderError('MalformedBytes', message);
   }
   let crc = 0;

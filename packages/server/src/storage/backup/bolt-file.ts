@@ -1,5 +1,5 @@
 /**
- * Writes a file of bbolt, etcd's storage, from items in the order of their keys (bbolt: page.go, db.go):
+ * Writes a database file for bbolt, etcd's storage engine, from items sorted by key (bbolt: page.go, db.go):
  *
  * - pages 0 and 1: meta pages with the root and a checksum
  * - page 2: the list of free pages, which is empty
@@ -106,7 +106,7 @@ export class BoltFile {
 
   /** Writes a page with any overflow pages, and returns the number of pages written. */
   #writePage(flags: number, id: number, body: Uint8Array, count: number): number {
-    assert(count <= 0xffff, 'the items of a page are counted in two bytes');
+    assert(count <= 0xffff, 'the item count of a page fits in two bytes');
     const pages = Math.ceil((HEADER_BYTES + body.length) / PAGE_BYTES);
     const bytes = Buffer.alloc(pages * PAGE_BYTES);
     bytes.writeBigUInt64LE(BigInt(id));

@@ -1,6 +1,7 @@
 /**
- * Converts a backup to an etcd database for `etcdctl snapshot restore`. etcd orders versions by revision and Polder by
- * key, so they are sorted here. The versions go to a temporary file, and only their positions are in memory.
+ * Converts a backup to an etcd database for `etcdctl snapshot restore`. etcd orders versions by revision, whereas
+ * Polder orders them by key, so the versions must be re-sorted. They are spooled to a temporary file, and only their
+ * positions are kept in memory.
  */
 
 import { createHash } from 'node:crypto';

@@ -97,7 +97,7 @@ async function lockForContainers(directory: string): Promise<SocketLock | null> 
   return lock;
 }
 
-/** Listens on an abstract Unix socket. Returns null if another process already does. */
+/** Listens on an abstract Unix socket. Returns null if another process is already listening on it. */
 function listenAbstract(name: string): Promise<Server | null> {
   return new Promise((resolve, reject) => {
     const server = createServer((socket) => socket.destroy());

@@ -96,7 +96,7 @@ export class DirectoryWatch {
   }
 
   #lostError(name: string): PolderError {
-    const what = `${join(this.#directory, name)} was deleted, moved or replaced while the member ran`;
+    const what = `${join(this.#directory, name)} was deleted, moved or replaced while the member was running`;
     return new PolderError('DirectoryLost', `${what}. Put it back and start the member again. ${REPLACE_ADVICE}`);
   }
 }

@@ -304,7 +304,7 @@ test('with waitWhenFull, an append waits for space, resumes where it stopped, an
   expect(readFileSync(join(disk.directory, 'log'), 'utf8')).toBe('hello wor');
 });
 
-test('the identity lasts as long as the directory, and an emptied directory gets another one (R26)', async () => {
+test('the identity lasts as long as the directory, and a wiped directory gets a new identity (R26)', async () => {
   const path = join(root, 'data');
   const first = (await openDisk(path)).identity;
   await disks.pop()?.close();

@@ -176,9 +176,9 @@ export class FileDisk implements Disk {
   }
 
   /**
-   * Makes appends wait when the disk is full, instead of failing. They continue after the bytes already written, so a
-   * full disk acts like a slow one. Results are delivered only when an append is complete. A crash in between leaves an
-   * incomplete record at the end of the log, like any other crash.
+   * Makes appends wait when the disk is full, instead of failing. An append resumes after the bytes already written, so
+   * a full disk acts like a slow disk. The result is delivered only when the append is complete. A crash before then
+   * leaves an incomplete record at the end of the log, like any other crash.
    */
   waitWhenFull(): void {
     this.#waitsWhenFull = true;
@@ -188,7 +188,7 @@ export class FileDisk implements Disk {
     assert(!this.#closed, 'the disk is open');
     assert(this.#deliver !== null, 'completions have a receiver');
     const names = affectedFiles(operation);
-    for (const name of names) assert(NAME.test(name) && !isReservedName(name), 'files go by plain names');
+    for (const name of names) assert(NAME.test(name) && !isReservedName(name), 'files have plain names');
     if (operation.type === 'sync' && this.#coalesceSync(token, operation.file)) return;
     for (const name of names) this.#coalescableAppends.delete(name);
     // An operation on the whole directory waits for all earlier ones.
@@ -338,7 +338,7 @@ export class FileDisk implements Disk {
     while (offset < bytes.length) {
       try {
         const { bytesWritten } = await handle.file.write(bytes, offset, bytes.length - offset);
-        if (bytesWritten === 0) throw new PolderError('EIO', 'the file takes no more bytes');
+        if (bytesWritten === 0) throw new PolderError('EIO', 'the write made no progress');
         offset += bytesWritten;
       } catch (error) {
         await this.#waitForSpace(error);

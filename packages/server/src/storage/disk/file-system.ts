@@ -127,7 +127,7 @@ const unixFileSystem: FileSystem = {
 
 export const realFileSystem: FileSystem = process.platform === 'win32' ? windowsFileSystem(fs) : unixFileSystem;
 
-/** Makes existing files unreadable for other users of the machine. Files of another owner keep their mode. */
+/** Makes existing files unreadable by other users of the machine. Files that belong to another user keep their mode. */
 export async function protectFiles(directory: string): Promise<void> {
   // Windows has no such modes.
   if (process.platform === 'win32') return;

@@ -34,8 +34,8 @@ export interface Identity {
   /** Name of the last disaster recovery that this member has performed. */
   readonly recovered?: string;
   /**
-   * Whether the directory was created to replace a lost one. Until the member has an id (`number`), all it does is
-   * request one from the cluster.
+   * Whether the directory was created to replace a lost directory. Until the member has an id (`number`), it does
+   * nothing but request an id from the cluster.
    */
   readonly replaces?: boolean;
   /**
@@ -49,7 +49,7 @@ export interface Identity {
    */
   readonly successor?: number;
   /**
-   * A log segment that disappeared while the member ran. Without this record, the remaining segments would look like a
+   * A log segment that disappeared while the member was running. Without this record, the remaining segments would look like a
    * complete log.
    */
   readonly lostSegment?: string | undefined;
@@ -129,7 +129,8 @@ async function checkStateKind(
     const what = `${path} contains ${describeState(storedKind)}, but was opened for ${describeState(state)}`;
     throw new PolderError('WrongState', `${what}. Nothing was changed. Choose another data directory.`);
   }
-  // The kinds match, so they differ only if one includes the state machine's name. Record that one, which is longer.
+  // The kinds are compatible, so they differ only if one of them includes the state machine's name. Record the longer,
+  // named kind.
   const kindToRecord = storedKind.length > state.length ? storedKind : state;
   if (storedIdentity.state === kindToRecord) return storedIdentity;
   const identity = { ...storedIdentity, state: kindToRecord };

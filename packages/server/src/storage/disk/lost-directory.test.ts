@@ -33,7 +33,7 @@ test.each<[string, (path: string) => void]>([
   ['the identity is deleted', (path) => rmSync(join(path, 'identity.json'))],
   ['an older segment is deleted', (path) => rmSync(join(path, 'log-1.wal'))],
   [
-    'a directory with the same names takes its place',
+    'a directory with the same file names takes its place',
     (path) => {
       renameSync(path, `${path}.old`);
       mkdirSync(path);
@@ -48,7 +48,7 @@ test.each<[string, (path: string) => void]>([
   await disk.close();
 });
 
-test('the identity is never written into a directory that has replaced the open one', async () => {
+test('the identity is never written into a directory that has replaced the original directory', async () => {
   const { path, disk } = await openWithLog();
   renameSync(path, `${path}.old`);
   mkdirSync(path);

@@ -53,7 +53,10 @@ export async function setAside(directory: string, owner: Owner, fileSystem: File
   }
 }
 
-/** Deletes all folders but the largest. The latest ones may be nearly empty, while an earlier one has the data. */
+/**
+ * Deletes all folders but the largest. Size matters more than age, because recent folders may be nearly empty while an
+ * older folder has the data.
+ */
 async function keepLargest(folders: readonly string[]): Promise<void> {
   const sizedFolders = await Promise.all(folders.map(async (path) => ({ path, bytes: await folderSize(path) })));
   for (const { path } of sizedFolders.toSorted((a, b) => b.bytes - a.bytes).slice(1)) {

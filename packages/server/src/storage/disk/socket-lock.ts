@@ -97,7 +97,8 @@ class Candidate {
         socket.destroy();
         resolve(true);
       });
-      // A full accept backlog belongs to a live process. ENOENT means that it has just released the lock.
+      // Any other error, such as a full accept backlog, means that the holder is alive. ENOENT means that the holder
+      // has just released the lock.
       socket.once('error', ({ code }: NodeJS.ErrnoException) => resolve(code !== 'ECONNREFUSED' && code !== 'ENOENT'));
     });
   }

@@ -33,15 +33,16 @@ async function removeRecordedKind(): Promise<void> {
   const file = join(dataDirectory, 'identity.json');
   const { state: _, ...identity } = JSON.parse(await readFile(file, 'utf8'));
   await writeFile(file, JSON.stringify(identity));
-  // Only a member with a store creates this folder. It can be missing if that failed, or if the member joined later.
+  // Only a member with a store creates this folder. The folder can be missing if its creation failed, or if the member
+  // joined later.
   await rm(join(dataDirectory, 'registers'), { recursive: true, force: true });
 }
 
 describe('a data directory', () => {
   it.each([
     ['a store on disk', () => writeStore('lmdb', 1)],
-    ['a store in memory, by its log', () => writeStore('memory', 1)],
-    ['a store in memory, by its snapshot', () => writeStore('memory', 9)],
+    ['an in-memory store with only a log', () => writeStore('memory', 1)],
+    ['an in-memory store with a snapshot', () => writeStore('memory', 9)],
   ])('a state machine rejects the directory of %s, and leaves it unchanged', async (_, populate) => {
     await populate();
     for (const prepareIdentity of [async () => {}, removeRecordedKind]) {

@@ -67,7 +67,10 @@ function isStoreCommand(command: Uint8Array): boolean {
   }
 }
 
-/** A state machine's snapshot begins with the length of the rest, whereas a store's begins with its first block. */
+/**
+ * A state machine's snapshot begins with its own remaining length, whereas a store's snapshot begins with its first
+ * block.
+ */
 async function isMachineSnapshot(path: string, fileSystem: FileSystem): Promise<boolean> {
   const file = await fileSystem.open(path, 'existing');
   try {

@@ -1,7 +1,6 @@
 /**
- * The file system on Windows, where some calls need other arguments (libuv: src/win/fs.c). It takes the functions of
- * node:fs/promises as an argument, so that tests on other systems can give it functions that behave like those on
- * Windows.
+ * The file system on Windows, where some calls need different arguments (libuv: src/win/fs.c). The functions of
+ * node:fs/promises are injected, so that tests on other systems can emulate Windows.
  */
 import { constants } from 'node:fs';
 import type * as promises from 'node:fs/promises';

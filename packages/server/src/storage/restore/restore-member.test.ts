@@ -25,7 +25,7 @@ afterEach(async () => {
   running = [];
 });
 
-/** Creates a backup. Also returns `seen`, a later revision that a client has observed. */
+/** Creates a backup. Also returns `observedRevision`, a later revision that a client has seen. */
 async function createBackup(): Promise<{ file: string; seen: number }> {
   const members = [{ name: 'm1', id: 1, clientHost: '127.0.0.1', clientPort: 0 }];
   const dataDirectory = join(directory, 'old');

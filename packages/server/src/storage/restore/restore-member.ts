@@ -10,7 +10,7 @@ import { Completions, firstStoreName, firstTerm, recordInLog } from './first-log
 export interface RestoreOptions {
   /** A file from `polder snapshot save` or `etcdctl snapshot save`. */
   readonly file: string;
-  /** The directory to create. It must not exist, or be empty. */
+  /** The directory to create. If it already exists, it must be empty. */
   readonly dataDirectory: string;
   /** The new cluster's name. It must differ from the old one, so that members of the two clusters reject each other. */
   readonly cluster: string;
@@ -21,7 +21,8 @@ export interface RestoreOptions {
   /**
    * Number of revisions that the new cluster skips. The earlier history counts as compacted, so clients that have seen
    * revisions after the backup must read again. Default: a billion, more than any cluster creates between two backups.
-   * 0 keeps revisions and history, which is safe if no client has seen later ones. It must be the same for all members.
+   * A value of 0 keeps the revisions and history, which is safe if no client has seen a later revision. All members
+   * must use the same value.
    */
   readonly bumpRevision?: number;
 }

@@ -5,7 +5,7 @@ import { OperationError } from '../../base/errors.ts';
 export interface CorruptionAlarms {
   list(): readonly bigint[];
   /**
-   * Whether the alarm stops writes, which it does if hashes differed or a client raised it. Damage to a single member's
+   * Whether the alarm stops writes. True if hashes differed or a client raised the alarm. Damage to a single member's
    * own store does not stop writes.
    */
   readonly stopsWrites: boolean;
@@ -21,7 +21,10 @@ export const HASHES_DIFFER =
   'the members’ data may differ, so the cluster rejects writes. Compare "etcdctl endpoint hashkv --cluster", ' +
   'replace the wrong members, then run "etcdctl alarm disarm"';
 
-/** Throws `CorruptCluster` for the requests that etcd rejects during the alarm. Logins still work, so that root can disarm it. */
+/**
+ * Throws `CorruptCluster` for the requests that etcd rejects during the alarm. Logins still work, so that root can
+ * disarm the alarm.
+ */
 export function checkNotCorrupt({ stopsWrites }: CorruptionAlarms, request: KvRequest): void {
   if (!stopsWrites || (request.type === 'client' ? request.request : request).type === 'auth') return;
   throw new OperationError('CorruptCluster', 'notApplied', `The alarm CORRUPT is raised: ${HASHES_DIFFER}.`);

@@ -123,7 +123,7 @@ test('a member under repair rejects Defragment, and caches the users from its sn
   await expect.poll(() => readdirSync(directory)).toContain('access');
 });
 
-test('a damaged log raises CORRUPT at the others, until the member is replaced', async () => {
+test('a damaged log raises CORRUPT on the other members until the damaged member is replaced', async () => {
   const { m1, m2, m3, start, findFile, directory } = await startCluster({});
   const { header } = (await (await post(m3, 'maintenance/status')).json()) as { header: { member_id: string } };
   await m3.close();
@@ -147,7 +147,7 @@ test('the last member of a cluster that has shrunk keeps a damaged snapshot in p
   const { m1, m2, m3, start, directory } = await startCluster({ autoReplace: true, storage: 'memory' });
   await triggerSnapshot(m3);
   await m3.close();
-  // Restart it with the default sizes, so that it takes no further snapshot and its log shows that it is the only
+  // Restart m3 with the default sizes, so that it takes no further snapshot and its log shows that it is the only
   // member.
   const last = await start('m3', {}, {});
   for (const { name } of [m1, m2]) {

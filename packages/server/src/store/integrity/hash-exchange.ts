@@ -14,7 +14,7 @@ const STEP_BYTES = 64 * 1024;
 const PAUSE_MS = 2;
 /** How long a lagging member waits to reach the requested revision. */
 const CATCH_UP_MS = 5_000;
-/** Response timeout for peers: this long, plus a multiple of the time that this member needs for the hash. */
+/** Base timeout for peer responses. A multiple of this member's own hashing time is added to it. */
 const RESPONSE_TIMEOUT_MS = 2 * CATCH_UP_MS;
 const SLOW_PEER_FACTOR = 5;
 /** Requests are retransmitted, because they may be lost, or reach a peer that is still starting or busy. */
@@ -62,7 +62,7 @@ interface Round extends HashTarget {
 export class HashExchange {
   readonly #options: HashExchangeOptions;
   readonly #network: Network;
-  /** Peers for which a hash is being computed, at most one each. */
+  /** Peers for which a hash is being computed. Each peer gets at most one computation at a time. */
   readonly #peersBeingServed = new Set<number>();
   #round: Round | null = null;
 

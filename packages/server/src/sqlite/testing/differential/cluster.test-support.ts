@@ -29,7 +29,7 @@ export type Ticket = [round: number, call: number];
 
 export class Member {
   readonly db: ReplicatedSqlite;
-  /** Starts the next round, and returns the calls that took effect in the current one, in their order. */
+  /** Starts the next round, and returns the calls that took effect in the current round, in commit order. */
   readonly closeRound: (round: number) => Promise<number[]>;
   readonly #transactions: Record<'common' | 'own', (script: Script, ticket: Ticket | null) => Promise<unknown>>;
 
@@ -167,7 +167,7 @@ export class Cluster {
     return waitFor('a leader', () => this.availableMembers.find(({ db }) => db.status().role === 'leader') ?? null);
   }
 
-  /** Replaces all members by new ones, which start from a backup that `source` writes. */
+  /** Replaces all members with new members, which start from a backup that `source` writes. */
   async restore(source: Member): Promise<void> {
     const directory = temporaryDirectory();
     const file = join(directory, 'backup.sqlite');

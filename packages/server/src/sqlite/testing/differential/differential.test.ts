@@ -23,8 +23,8 @@ const DISABLED = POLDER_WITHOUT?.split(',') ?? [];
 const SEEDS_PER_CLUSTER = 50;
 const MAX_FAILURES = 20;
 /**
- * Whether the run must cover every feature. Fewer than 200 seeds may miss a rare one, but the default 40 are known to
- * cover all.
+ * Whether the run must cover every feature. Fewer than 200 seeds may miss a rare feature, but the default 40 seeds are
+ * known to cover them all.
  */
 const IS_REPRESENTATIVE = DISABLED.length === 0 && (SEEDS >= 200 || (FIRST_SEED === 1 && SEEDS >= 40));
 /** Extended result codes, from https://www.sqlite.org/rescode.html. */
@@ -76,7 +76,7 @@ async function runOnOneCluster(first: number, end: number, coverage: Coverage): 
 it(`a cluster under faults behaves like plain SQLite, in ${SEEDS} generated scenarios`, {
   timeout: 240_000 + SEEDS * 10_000,
 }, async () => {
-  expect(FEATURES, 'POLDER_WITHOUT names features').toEqual(expect.arrayContaining(DISABLED));
+  expect(FEATURES, 'POLDER_WITHOUT must list known features').toEqual(expect.arrayContaining(DISABLED));
   const coverage = new Coverage();
   const failures: string[] = [];
   const end = FIRST_SEED + SEEDS;

@@ -43,7 +43,9 @@ export class PlainSqlite {
     }
   }
 
-  /** No call may depend on the connection state that an earlier one left, because the next leader would not have it. */
+  /**
+   * No call may depend on connection state left by an earlier call, because the next leader would not have that state.
+   */
   #resetConnection(): void {
     this.#database.exec('pragma recursive_triggers = off; drop table if exists temp.picked');
   }
@@ -109,8 +111,8 @@ export class PlainSqlite {
   }
 
   /**
-   * Reverts the last committed operation by replaying all earlier ones. Rolling back instead of committing would not
-   * do, because only a commit checks deferred foreign keys.
+   * Reverts the last committed operation by replaying all earlier operations. Rolling back instead of committing would
+   * not work, because only a commit checks deferred foreign keys.
    */
   undo(): void {
     const history = this.#history.slice(0, -1);

@@ -5,7 +5,7 @@ import { generateSpecialObjects } from './special-objects.test-support.ts';
 import { type SchemaObject, Table, toLiteral } from './table.test-support.ts';
 
 export interface Call {
-  /** The method of the database. `execute` and `query` have one statement. */
+  /** The database method to call. `execute` and `query` take a single statement. */
   readonly api: 'transaction' | 'batch' | 'execute' | 'query';
   readonly script: Script;
   /** Selects one of the members that are available. */

@@ -24,8 +24,8 @@ export interface ScriptStatement extends GeneratedStatement {
 export interface Script {
   readonly statements: readonly ScriptStatement[];
   /**
-   * `throw`: the function throws after its statements. `await`: it waits for the event loop, and then runs them again.
-   * `leak`: it returns, and a callback runs them again later.
+   * `throw`: the function throws after its statements. `await`: it waits for the event loop, and then reruns the
+   * statements. `leak`: it returns, and a callback reruns the statements later.
    */
   readonly ending: 'return' | 'throw' | 'await' | 'leak';
   /** Whether the function awaits a microtask before each statement. */

@@ -2,7 +2,10 @@
 import type { Choices, Feature } from './choices.test-support.ts';
 import type { SchemaObject, Table } from './table.test-support.ts';
 
-/** The column whose values come from the clock or from `random()`. Replicas agree on it, but plain SQLite cannot. */
+/**
+ * The column whose values come from the clock or from `random()`. The values match across replicas, but differ from
+ * those in plain SQLite.
+ */
 export const NOISE_COLUMN = 'noise';
 
 interface Template {
