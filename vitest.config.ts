@@ -7,8 +7,8 @@ import { sourceOf } from './test/support/src/vitest/sources.ts';
 const setupFile = (name: string): string => fileURLToPath(new URL(`test/support/src/vitest/${name}`, import.meta.url));
 
 /**
- * Slow by nature: campaigns of many seeds, the zoo, clusters of processes, browsers, and installations.
- * `npm run test:long` runs these and `npm test` all others, among them a small sample of each kind. CI runs both.
+ * Inherently slow tests: campaigns of many seeds, the bug zoo, multi-process clusters, browsers, and installations.
+ * `npm run test:long` runs these. `npm test` runs the rest, which include a small sample of each kind. CI runs both.
  */
 const long = [
   'packages/core/src/verification/protocols/{raft,paxos,pbft,registers}/general.test.ts',
@@ -58,7 +58,10 @@ const long = [
   'test/browser/libraries/client.test.ts',
 ];
 
-/** Files that take much longer than their neighbours. Started late, one of them would keep a single core busy at the end. */
+/**
+ * The slowest files. If one of them started late, it would still be running on one core after all other files had
+ * finished.
+ */
 const START_FIRST =
   /\/(readme|installed|year|node-parallel|etcd-alerts|gallery|chaos\.process|clusters|lesson-pictures|lab|simulation-guide|crash|lock\.process)\.test\.ts$/;
 
@@ -97,7 +100,7 @@ function project(name: string, include: string[], options: Project['test']): Pro
       exclude: [...everywhere, ...long],
       experimental: { viteModuleRunner: usesVite, nodeLoader: false },
       setupFiles: (usesVite ? ['setup.ts'] : ['loader.ts', 'setup.ts']).map(setupFile),
-      // Bounds for what hangs. A sound test takes longer the less it gets of a busy machine.
+      // These timeouts only catch hangs. They are generous, because even a correct test is slow on a busy machine.
       testTimeout: 240_000,
       hookTimeout: 240_000,
       expect: { poll: { timeout: 60_000 } },
@@ -106,13 +109,22 @@ function project(name: string, include: string[], options: Project['test']): Pro
   };
 }
 
-/** For files that spend half of their time waiting for timers and processes. Each worker takes one of 24 ranges of ports. */
+/**
+ * The worker count for files that spend half their time waiting for timers and processes. Each worker claims one of 24
+ * port ranges.
+ */
 const TWO_PER_CORE = Math.min(2 * availableParallelism(), 12);
 
 // Without isolation, a worker runs file after file, and loads what they import once.
-/** The first phase computes on every core. By default one is left over, which of two is half of them. */
+/**
+ * The first phase is CPU-bound and uses every core. Vitest's default leaves one core idle, which is half of a two-core
+ * machine.
+ */
 const computing = { isolate: false, maxWorkers: '100%', sequence: { groupOrder: 0 } };
-/** The second phase has real members, whose short election timeouts want no simulation beside them. */
+/**
+ * The second phase runs real members. Their election timeouts are short, so they must not compete with simulations for
+ * CPU.
+ */
 const waiting = { isolate: false, maxWorkers: TWO_PER_CORE, sequence: { groupOrder: 1 } };
 
 export default defineConfig({
@@ -147,7 +159,7 @@ export default defineConfig({
         pool: 'forks',
         exclude: everywhere,
         testTimeout: 600_000,
-        // Some of these compute and some wait.
+        // These tests are a mix of CPU-bound and I/O-bound.
         maxWorkers: Math.ceil(0.75 * TWO_PER_CORE),
         sequence: { groupOrder: 2 },
       }),

@@ -47,7 +47,8 @@ for (const name of ['core', 'resilience', 'client', 'server', 'testing']) {
   addNodeCheck(join(packages, name));
 }
 
-// Keeps the first release's paths of these entry points, because users' bundler and test configs may refer to them.
+// Keep these entry points available at their paths from the first release, because users' bundler and test configs may
+// refer to those paths.
 for (const [name, source] of Object.entries({ checkers: 'checkers/', explore: 'explore/', simulation: '' })) {
   const folder = join(packages, 'core', 'dist', name);
   mkdirSync(folder, { recursive: true });

@@ -1,4 +1,4 @@
-/** The configuration of VitePress. `scripts/manual.ts` writes a file that calls `configOf`, and VitePress runs that file. */
+/** The VitePress configuration. `scripts/manual.ts` generates a config file that calls `createConfig`. */
 import { toAnchor } from '@polder/test-support/markdown';
 
 export interface Site {

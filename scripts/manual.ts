@@ -64,7 +64,7 @@ function main(): void {
     mkdirSync(join(folder, '.vitepress'));
     writeFileSync(
       join(folder, '.vitepress/config.mjs'),
-      `import { configOf } from ${source};\nexport default configOf(${JSON.stringify(site)});\n`,
+      `import { createConfig } from ${source};\nexport default createConfig(${JSON.stringify(site)});\n`,
     );
     const options = { cwd: folder, encoding: 'utf8', timeout: TIMEOUT_MS } as const;
     const command = execFileSync(
@@ -78,7 +78,7 @@ function main(): void {
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }
-  console.log(`${SITE} has the manual, for ${home}manual/.`);
+  console.log(`${SITE} now contains the manual, to be served at ${home}manual/.`);
 }
 
 if (process.argv[1] === import.meta.filename) main();

@@ -15,7 +15,7 @@ export function readRepository(environment: NodeJS.ProcessEnv): Repository | nul
   const { GITHUB_REPOSITORY: name = '', GITHUB_SERVER_URL: server, GITHUB_SHA: commit } = environment;
   if (name === '') return null;
   if (!/^[\w-]+\/[\w.-]+$/.test(name)) {
-    throw new Error(`GITHUB_REPOSITORY is "${name}", which names no repository. Set it to OWNER/NAME, or unset it.`);
+    throw new Error(`GITHUB_REPOSITORY is "${name}", which is not a valid repository name. Set it to OWNER/NAME, or unset it.`);
   }
   return { url: `${server || 'https://github.com'}/${name}`, commit: commit || 'HEAD' };
 }

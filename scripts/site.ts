@@ -75,7 +75,7 @@ async function main(): Promise<void> {
   const chromium = chromiumPath();
   if (chromium === null) {
     console.error(
-      'Chromium draws the pictures, and is not installed. Install it, or set CHROMIUM_PATH to it or Chrome.',
+      'Rendering preview images requires Chromium. Install it, or point CHROMIUM_PATH at Chromium or Chrome.',
     );
     process.exit(1);
   }
@@ -92,7 +92,7 @@ async function main(): Promise<void> {
     lab.kill();
     await browser.close();
   }
-  console.log(`${folder} has the lab and ${lessons.length} lessons, with their pictures.`);
+  console.log(`${folder} now contains the lab and ${lessons.length} lessons, with preview images.`);
 }
 
 if (process.argv[1] === import.meta.filename) await main();

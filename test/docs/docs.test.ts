@@ -66,7 +66,7 @@ describe('Markdown on GitHub', () => {
     expect(findInAllPages(brokenRows)).toEqual([]);
   });
 
-  test('loses no words in angle brackets (if it does, write it as code)', () => {
+  test('loses no words in angle brackets (if it does, format them as code)', () => {
     const page = 'From <key>, `<end>`, \\<file> or Map<K>, if a < b > c: <https://example.org><br>\n```\n<x>\n```\n';
     expect(findUnescapedTags(page)).toEqual(['<key>', '<K>']);
     expect(findInAllPages(findUnescapedTags)).toEqual([]);
@@ -79,7 +79,7 @@ describe('Markdown on GitHub', () => {
   });
 });
 
-test('docs/LEARN.md names files of Raft that exist', () => {
+test('the Raft source files named in docs/LEARN.md exist', () => {
   const [, section = ''] = text('docs/LEARN.md').split('\n## Read Raft\n');
   const mentioned = [...(section.split('\n## ')[0] ?? '').matchAll(/`([\w-]+\.ts)`/g)].map(([, name = '']) => name);
   const folder = join(root, 'packages/core/src/consensus');

@@ -31,10 +31,10 @@ Polder serves the v3 API of etcd 3.4 to 3.6, but not v2, and reports the version
 ## What matters most
 
 - **No production use of Polder is known.** etcd has years of it.
-- **Polder and etcd share neither clusters nor files.** Polder cannot join a cluster of etcd or open its files. [Copy the data](MIGRATING.md) instead.
+- **Polder and etcd share neither clusters nor files.** Polder cannot join an etcd cluster or open its files. [Copy the data](MIGRATING.md) instead.
 - **The flags that form a cluster have [other names](#flags).** The first start needs three of three members, or four of five.
 - **A lost majority needs a [backup](BACKUP.md#restore).** There is no \`--force-new-cluster\`.
-- **The quota counts the data, not the file.** It needs no defragmenting, and \`NOSPACE\` ends by itself.
+- **The quota counts the data, not the file.** It needs no defragmenting, and \`NOSPACE\` clears automatically.
 
 ## Programs
 
@@ -73,9 +73,9 @@ test('test/etcd/README.md is up to date (if not, run: npm run commands)', async 
 
 ${formatTable(['tests', 'reason'], failures)}
 
-All others pass, if the machine is fast enough for their time limits. On a busy one, \`CtlV3Lock\`, \`CtlV3Elect\`,
-\`CtlV3AuthFromKeyPerm\` and \`CtlV3AuthCertCNWithWithConcurrentOperation\` may fail; the last two also did with etcd.
-The two tests of upgrades need an older etcd and are skipped.
+All others pass, if the machine is fast enough for their time limits. On a busy machine, \`CtlV3Lock\`, \`CtlV3Elect\`,
+\`CtlV3AuthFromKeyPerm\` and \`CtlV3AuthCertCNWithWithConcurrentOperation\` may fail; the last two also failed with etcd.
+The two upgrade tests need an older etcd and are skipped.
 
 \`npm run commands\` generates this page from \`results.ts\`, and the [comparison with etcd](../../docs/ETCD.md) from \`notes.ts\`.
 `;

@@ -48,7 +48,7 @@ function metricsIn(heading: string): string[] {
 }
 
 describe('docs/MONITORING.md', () => {
-  test('has a line for every metric that a member serves, and for no other', () => {
+  test('lists exactly the metrics that a member serves', () => {
     expect(metricsIn('Metrics').toSorted()).toEqual([...servedMetrics].toSorted());
   });
 
@@ -56,7 +56,7 @@ describe('docs/MONITORING.md', () => {
     expect(metricsIn('Metrics that only etcd has').filter((name) => servedMetrics.has(name))).toEqual([]);
   });
 
-  test('names every alert of the rules', async () => {
+  test('documents every alert rule', async () => {
     const rules = await readFile(join(root, 'examples/operations/alerts.yml'), 'utf8');
     const alerts = [...rules.matchAll(/- alert: (\w+)/g)].map(([, name = '']) => name);
     expect(alerts.length).toBeGreaterThan(0);

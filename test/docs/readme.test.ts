@@ -12,7 +12,7 @@ const TIMEOUT_MS = 1_200_000;
 type Step = { readonly command: string } | { readonly file: string; readonly code: string };
 
 /**
- * The expected behavior of each README command. A server is ready once its output matches `staysUp`. Only the cluster
+ * The expected behavior of each README command. A server is ready once its output matches `readyOutput`. Only the cluster
  * that the samples use is left running.
  */
 const EXPECTED: [command: RegExp, expected: { prints?: RegExp; exitCode?: number; staysUp?: RegExp }][] = [
@@ -89,7 +89,7 @@ describe.runIf(canIsolateNetwork)('the README', () => {
     }
   }
 
-  test('works in a fresh clone and a project beside it, where npx builds nothing', {
+  test('works in a fresh clone and in a sibling project, and npx does not rebuild', {
     timeout: TIMEOUT_MS,
   }, async () => {
     execFileSync('git', ['clone', '--quiet', 'origin', 'polder'], { cwd: scratch });

@@ -64,7 +64,7 @@ test("the simulator's README has every value of --protocol", () => {
 });
 
 test.each(['SIMULATION', 'SCENARIOS', 'NODE-PROGRAMS', 'DATABASES'])(
-  'every function of the simulator that docs/%s.md shows comes from @polder/testing',
+  'every simulator function shown in docs/%s.md is exported by @polder/testing',
   (page) => {
     const [shown = ''] = text(`docs/${page}.md`).split("## Polder's own protocols");
     const calledNames = [...shown.matchAll(/(?<![\w.])(\w+)(?:\.\w+)?\(/g)].map(([, name = '']) => name);

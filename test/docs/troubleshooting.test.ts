@@ -55,7 +55,7 @@ const rows = [...text('docs/TROUBLESHOOTING.md').matchAll(/^\| `([A-Z]\w+)` \| (
   ([, code = '', message = '']) => ({ code, message }),
 );
 
-test('each code that an operator or a user of the client can see has a row', () => {
+test('has a row for each error code that operators or client users can see', () => {
   const listedCodes = [...rows.map(({ code }) => code), ...Object.values(EXEMPT_CODES).flat()];
   expect([...codes].filter((code) => !listedCodes.includes(code))).toEqual([]);
 });

@@ -1,6 +1,6 @@
 /**
- * Runs three members and Prometheus with etcd's alerts and dashboard in this process's own network, which
- * `test/system/etcd-alerts.test.ts` creates. Prints one JSON line for each situation: the alerts whose condition holds.
+ * Runs three members and Prometheus, with etcd's alerts and dashboard, in the network namespace that
+ * `test/system/etcd-alerts.test.ts` creates. For each situation, prints one JSON line with the active alerts.
  */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -18,8 +18,8 @@ const LIST = NUMBERS.map((n) => `m${n}=${n}@127.0.0.1:${2380 + 10 * n}/127.0.0.1
 const urlOf = (n: number): string => `http://127.0.0.1:${2379 + 10 * n}`;
 
 /**
- * Our own rules for what later versions of etcd also warn about. The leader changes are here because 3.4 asks for more
- * than three a second.
+ * Our own rules for alerts that later etcd versions ship. `leaderChanges` is included because the rule of etcd 3.4
+ * fires only above three changes per second.
  */
 const LATER_ALERTS = {
   quotaLow: 'etcd_mvcc_db_total_size_in_bytes / etcd_server_quota_backend_bytes > 0.95',
@@ -37,7 +37,7 @@ async function ask<Data>(path: string): Promise<Data> {
   return answer.data;
 }
 
-/** Names of the alerts whose condition holds, whether or not it has held long enough to notify somebody. */
+/** Returns the names of the alerts that are pending or firing. */
 async function raised(): Promise<string[]> {
   const { groups } = await ask<{ groups: { rules: Rule[] }[] }>('rules');
   const rules = groups.flatMap((group) => group.rules).filter(({ state }) => state !== 'inactive');
@@ -52,7 +52,7 @@ async function call(n: number, path: string, body: object): Promise<Record<strin
 const put = (n: number, key: string, bytes: number) =>
   call(n, 'kv/put', { key: btoa(key), value: Buffer.alloc(bytes, 'x').toString('base64') });
 
-/** Repeats an action until an alert is raised or gone, and prints what is raised then. */
+/** Repeats `action` until the alert reaches the expected state, and then prints all active alerts. */
 async function until(situation: string, alert: string, wanted: boolean, act: () => Promise<unknown>): Promise<void> {
   for (;;) {
     await act();
@@ -119,7 +119,7 @@ async function isReady(url: string): Promise<boolean> {
   return (await fetch(url).catch(() => null))?.ok === true;
 }
 
-// A healthy cluster under some load, long enough for rates.
+// Load the healthy cluster for long enough that Prometheus can compute rates.
 for (let i = 0; i < 200; i++) {
   await put((i % 3) + 1, `key ${i}`, 100);
   await sleep(50);

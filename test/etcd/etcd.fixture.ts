@@ -1,7 +1,7 @@
 /**
- * Stands for the program `etcd` in etcd's own tests: translates its arguments for `polder serve` and runs that in this
- * process, because the tests kill the process that they started. Flags that Polder lacks stay as they are, so that
- * Polder itself refuses them.
+ * Stands in for the `etcd` binary in etcd's own tests. It translates the arguments and runs `polder serve` in this same
+ * process, because the tests kill the process that they started. Unsupported flags are passed through, so that Polder
+ * itself rejects them.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 
@@ -48,7 +48,7 @@ if (quota !== undefined) translated.push('--quota-bytes', quota);
 // In Polder a trusted CA alone requires client certificates; in etcd 3.4 only --client-cert-auth does.
 if (!given.has('--client-cert-auth')) take('--trusted-ca-file');
 take('--initial-advertise-peer-urls');
-// Polder has no certificates that nobody verifies. Members and clients get those that the tests bring.
+// Polder does not support unverified auto-TLS certificates, so use the certificates that ship with the tests.
 const certificates = process.env['ETCD_TEST_CERTIFICATES'] ?? '';
 for (const kind of ['', 'peer-']) {
   if (take(`--${kind}auto-tls`) === undefined) continue;
@@ -62,7 +62,7 @@ for (const [flag, value] of given) {
 }
 
 process.argv.splice(2, process.argv.length, ...translated);
-// `polder serve` ends with 4 when its member was removed from the cluster, etcd with 0.
+// When its member is removed from the cluster, `polder serve` exits with code 4, whereas etcd exits with 0.
 process.on('exit', (code) => {
   if (code === 4) process.exitCode = 0;
 });

@@ -4,7 +4,7 @@
  */
 export type Verdict = 'same' | 'different' | 'absent' | 'only Polder';
 
-/** Names separated by spaces, the verdict, and how and why it differs. */
+/** Space-separated names, their verdict, and an optional note on how and why Polder differs. */
 export type Note = readonly [names: string, verdict: Verdict, note?: string];
 
 export function namesIn(notes: readonly Note[]): string[] {
@@ -29,13 +29,13 @@ export const RPCS: readonly Note[] = [
     'A voter is first added as a learner, and votes once it has caught up ([why](MEMBERSHIP.md#what-etcd-does-differently))',
   ],
   ['Cluster.MemberUpdate', 'different', 'One peer URL per member. Its scheme must be that of the other members'],
-  ['Maintenance.Status', 'same', 'With authentication on, clients must log in, as since etcd 3.5.28'],
+  ['Maintenance.Status', 'same', 'With authentication on, clients must log in, as in etcd 3.5.28 and later'],
   ['Maintenance.MoveLeader', 'same'],
-  ['Maintenance.HashKV', 'different', 'The hash differs from etcd’s for the same data. Compare only members of Polder'],
+  ['Maintenance.HashKV', 'different', 'The hash differs from etcd’s for the same data. Compare it only between Polder members'],
   [
     'Maintenance.Alarm',
     'different',
-    '`CORRUPT` for a member’s own damage does not stop the others. With authentication on, clients must log in to list alarms',
+    'A `CORRUPT` alarm for damage to one member does not stop the other members. With authentication on, clients must log in to list alarms',
   ],
   ['Maintenance.Defragment', 'different', 'Frees disk space, but no quota. The member keeps serving'],
   ['Maintenance.Hash', 'different', 'Also covers sessions and the position in the log. Compare members with `HashKV`'],
@@ -44,7 +44,7 @@ export const RPCS: readonly Note[] = [
     'different',
     'The backup has Polder’s format. `polder snapshot export` [converts it](BACKUP.md#export-to-etcd) for etcd',
   ],
-  ['Maintenance.Downgrade', 'different', 'Always refused'],
+  ['Maintenance.Downgrade', 'different', 'Always rejected'],
   ['Auth.AuthEnable', 'different', 'Rejected unless `root` would be able to log in'],
   [
     'Auth.AuthDisable Auth.AuthStatus Auth.Authenticate Auth.UserAdd Auth.UserGet Auth.UserList Auth.UserDelete ' +
@@ -61,7 +61,7 @@ export const FIELDS: readonly Note[] = [
   [
     'CompactionRequest.physical',
     'different',
-    'The answer comes once the compaction is applied. Its space is freed step by step',
+    'The response is sent once the compaction is applied. Space is freed incrementally',
   ],
   ['StatusResponse.version', 'different', 'The newest version of etcd whose client features Polder supports'],
   ['StatusResponse.dbSize StatusResponse.dbSizeInUse', 'different', 'The size of the data, not of the file'],
@@ -182,7 +182,7 @@ export const FLAGS: readonly Note[] = [
   ['name auto-compaction-mode auto-compaction-retention max-txn-ops watch-progress-notify-interval', 'same'],
   ['experimental-watch-progress-notify-interval', 'same'],
   ['cert-file key-file client-cert-auth peer-cert-file peer-key-file', 'same'],
-  ['trusted-ca-file', 'different', 'Alone, it also requires client certificates'],
+  ['trusted-ca-file', 'different', 'Setting it is enough to require client certificates'],
   ['peer-trusted-ca-file', 'different', 'Required for TLS between members'],
   [
     'peer-client-cert-auth',
@@ -211,7 +211,7 @@ export const FLAGS: readonly Note[] = [
   ],
   ['warning-unary-request-duration warning-apply-duration', 'different', 'Use `--slow-request-ms`'],
   ['pre-vote strict-reconfig-check enable-grpc-gateway', 'absent', 'Always on'],
-  ['metrics', 'absent', 'All metrics are always there'],
+  ['metrics', 'absent', 'All metrics are always exported'],
   [
     'auto-tls peer-auto-tls self-signed-cert-validity',
     'absent',

@@ -5,7 +5,7 @@
  *     node test/etcd/run.ts [REGULAR EXPRESSION]
  *
  * Needs Linux, root, iproute2, and Debian's packages golang-go, golang-etcd-server-dev and etcd-client. The tests use
- * fixed ports, so each runs in a network of its own.
+ * fixed ports, so each runs in its own network namespace.
  */
 import { execFileSync, spawn } from 'node:child_process';
 import { existsSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -37,7 +37,7 @@ function prepare(): void {
   });
 }
 
-/** Returns why Polder does not pass a test, or null if it should. */
+/** Returns why Polder is expected to fail a test, or null if the test should pass. */
 function expectedFailureReason(name: string): string | null {
   return EXPECTED_FAILURES.find(([tests]) => new RegExp(`^Test(${tests})$`).test(name))?.[1] ?? null;
 }
@@ -87,7 +87,7 @@ const work = async (): Promise<void> => {
     const { outcome, output } = await runTest(name);
     counts.set(outcome, (counts.get(outcome) ?? 0) + 1);
     const reason = expectedFailureReason(name);
-    const note = reason === null ? '' : outcome === 'pass' ? '\tpasses, but is listed' : `\t${reason}`;
+    const note = reason === null ? '' : outcome === 'pass' ? '\tpasses, but is listed as an expected failure' : `\t${reason}`;
     console.log(`${outcome}\t${name}${note}`);
     if (reason !== null || outcome === 'pass' || outcome === 'skip') continue;
     process.exitCode = 1;

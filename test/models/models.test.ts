@@ -42,7 +42,7 @@ describe('two-phase commit', () => {
     }
   });
 
-  test('with symmetry, five resource managers have 314 states, one for each class of the 8,832, and the same verdict (E9)', () => {
+  test('symmetry reduces five resource managers from 8,832 states to 314, with the same verdict (E9)', () => {
     const walk = explore(twoPhaseCommit({ managers: 5, symmetry: bySorting }));
     expect(walk).toMatchObject({ states: 314, complete: true, violation: null, unreached: [] });
     expect(naiveWalk(twoPhaseCommit({ managers: 5 }), bySorting).size).toBe(314);

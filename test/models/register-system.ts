@@ -44,7 +44,9 @@ interface Call {
 }
 
 interface Client {
+  /** The ID of the request whose response the client awaits, or 0. */
   readonly awaits: number;
+  /** The call in progress, if any. */
   readonly open: Call | null;
   readonly completed: readonly (Call & { readonly answer: string | null })[];
 }
@@ -79,7 +81,7 @@ export function registerSystem<Server, Internal>(
     always: [
       {
         name: 'linearizable',
-        sentence: 'no order of the calls explains what the clients were answered',
+        sentence: 'no order of the calls explains the responses that the clients got',
         holds: ({ clients }) => isLinearizable(clients),
       },
     ],

@@ -45,7 +45,10 @@ export function sharedRegister(servers: number): RegisterProtocol<SharedServer, 
   const others = (id: number, message: SharedMessage) =>
     Array.from({ length: servers }, (_, to) => ({ to, message: internal(message) })).filter(({ to }) => to !== id);
 
-  /** Handles the answers of a majority: records the value with the highest tag, or a new value under a higher tag. */
+  /**
+   * Runs once a majority has answered the query. Stores the value with the highest tag, or a new value under a higher
+   * tag.
+   */
   function record(id: number, server: SharedServer, phase: Extract<Phase, { type: 'query' }>) {
     const { request, client, write } = phase;
     const highest = phase.answers.reduce((a, b) => (compare(b.tag, a.tag) > 0 ? b : a));

@@ -1,6 +1,6 @@
 /** Node tests that are known to behave differently in the simulator, grouped by reason. */
 export const KNOWN_DIFFERENCES: Readonly<Record<string, readonly string[]>> = {
-  'Wrong arguments and calls are not rejected, or in other words.': [
+  'Invalid arguments and calls are accepted, or rejected with a different message.': [
     ...['dgram-close-signal', 'dgram-connect', 'dgram-send-address-types', 'dgram-send-bad-arguments', 'dgram-setTTL'],
     ...['net-connect-options-invalid', 'net-connect-options-port', 'net-dns-custom-lookup', 'net-options-lookup'],
     ...['net-server-listen-options', 'net-server-listen-options-signal', 'net-socket-connect-invalid-autoselectfamily'],
@@ -14,7 +14,7 @@ export const KNOWN_DIFFERENCES: Readonly<Record<string, readonly string[]>> = {
     ...['net-socket-connecting', 'net-socket-no-halfopen-enforcer', 'net-socket-write-after-close'],
     ...['net-timeout-no-handle', 'timers-timeout-to-interval', 'timers-unref'],
   ],
-  'Warnings of Node itself do not reach the simulated process.': [
+  'Warnings emitted by Node itself do not reach the simulated process.': [
     ...[
       'fs-read-stream-patch-open',
       'fs-rmdir-recursive-sync-warns-not-found',
@@ -26,7 +26,7 @@ export const KNOWN_DIFFERENCES: Readonly<Record<string, readonly string[]>> = {
     'zlib-brotli-kmaxlength-rangeerror',
     'zlib-kmaxlength-rangeerror',
   ],
-  'Sockets with a path are no files on the disk.': [
+  'Unix sockets do not appear as files on the disk.': [
     'net-better-error-messages-listen-path',
     'net-pipe-connect-errors',
     'net-server-listen-path',
@@ -39,8 +39,8 @@ export const KNOWN_DIFFERENCES: Readonly<Record<string, readonly string[]>> = {
     'process-getactiveresources-track-timer-lifetime',
   ],
   "Node's executable is not on the disk.": ['fs-filehandle-use-after-close'],
-  'Small writes are not joined, so the test gets other chunks than it expects.': ['http-1.0-keep-alive'],
-  "HTTP reads sockets as streams, not through Node's handle: other events come, and an exception is also a parse error.":
+  'Small writes are not coalesced, so the test sees different chunk boundaries.': ['http-1.0-keep-alive'],
+  "HTTP reads sockets as streams, not through Node's handle: events differ, and exceptions also cause parse errors.":
     ['http-catch-uncaughtexception', 'http-dump-req-when-res-ends'],
   'What keeps a process alive differs: a socket that waits for `lookup` or has never been read, and immediates.': [
     ...['http-agent-timeout-option', 'http-client-timeout-option-with-agent', 'net-connect-paused-connection'],
@@ -50,8 +50,8 @@ export const KNOWN_DIFFERENCES: Readonly<Record<string, readonly string[]>> = {
 
 /** Node tests that are skipped, grouped by reason. */
 export const SKIPPED: Readonly<Record<string, readonly string[]>> = {
-  'It waits in a loop for the time to change, which stands still while code runs.': ['timers-immediate-queue'],
-  "It changes a parser in Node's pool, which all runs of a process share.": ['http-server-connection-list-when-close'],
+  'The test busy-waits on the clock, but virtual time stands still while code runs.': ['timers-immediate-queue'],
+  "The test modifies a parser in Node's pool, which all runs of a process share.": ['http-server-connection-list-when-close'],
   'A loop writes to a socket until it is full, which takes more than a minute.': [
     'http-outgoing-message-capture-rejection',
   ],

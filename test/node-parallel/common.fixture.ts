@@ -1,4 +1,7 @@
-/** What Node's own tests expect of their folder `common`, as far as the chosen tests use it. It runs in both worlds. */
+/**
+ * Replaces the `common` helpers of Node's test suite, as far as the selected tests use them. It runs both in real Node
+ * and in the simulator.
+ */
 import assert from 'node:assert';
 import fs from 'node:fs';
 import path from 'node:path';
@@ -18,7 +21,8 @@ process.on('exit', (code) => {
   if (code === 0 && missed !== undefined) throw missed.place;
 });
 
-// A member's process ends by itself only after SIGTERM, and is then started again. The second one repeats the exit code.
+// A member's process exits on an empty event loop only after SIGTERM, and is then restarted. The restarted process
+// exits with the first one's exit code.
 if (process.env['MEMBER'] !== undefined) {
   if (fs.existsSync(EXIT_CODE)) process.exit(Number(fs.readFileSync(EXIT_CODE, 'utf8')));
   fs.writeFileSync(EXIT_CODE, String(KILLED));
@@ -70,7 +74,7 @@ export const index = {
       assert.ifError(error);
       return act?.apply(this, results);
     }, times),
-  mustNotCall: (message = 'A function was called that must not be') => {
+  mustNotCall: (message = 'The function should not have been called') => {
     const place = new Error(message);
     return () => {
       throw place;

@@ -14,7 +14,7 @@ it("passes Node's own tests, rejects unsupported APIs, or differs for a known re
 }) => {
   const folder = resolve(import.meta.dirname, '../../.cache/nodejs');
   if (!existsSync(folder)) return skip("Node's tests are missing. Run `bash .ci/install`.");
-  if (!canIsolate()) return skip('`unshare` and `ip` cannot give the tests a network of their own');
+  if (!canIsolate()) return skip('`unshare` and `ip` cannot give the tests their own network namespace');
   const passingInNode = await prepare(folder);
   const [expectedDifferences, skippedTests] = [toFileNames(KNOWN_DIFFERENCES), toFileNames(SKIPPED)];
   const selected = passingInNode.filter((name) => !skippedTests.includes(name));
@@ -22,7 +22,7 @@ it("passes Node's own tests, rejects unsupported APIs, or differs for a known re
   const [passed = [], refused = [], differing = []] = ['passes', 'refused', 'differs'].map((kind) =>
     outcomes.filter(([, outcome]) => outcome.startsWith(kind)),
   );
-  const others = `${refused.length} are refused, ${differing.length} differ, ${passingInNode.length - selected.length} are left out`;
+  const others = `${refused.length} are unsupported, ${differing.length} differ, ${passingInNode.length - selected.length} are skipped`;
   console.log(
     `Of ${passingInNode.length} tests that pass in Node ${process.version}, ${passed.length} pass, ${others}.`,
   );

@@ -1,4 +1,4 @@
-/** Runs Node's tests in the real Node, and prints for each whether it passes. Arguments: the folder, and the names. */
+/** Runs Node's tests in real Node, and prints whether each passes. Arguments: the test folder, then the test names. */
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';

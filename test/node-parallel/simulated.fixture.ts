@@ -1,4 +1,4 @@
-/** Runs Node's tests in the simulator, and prints how each ends. Arguments: the folder, and the names. */
+/** Runs Node's tests in the simulator, and prints each outcome. Arguments: the test folder, then the test names. */
 import { writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { scenario, seconds, type Trace } from '@polder/core/simulation';

@@ -1,5 +1,6 @@
-// Packs core, resilience, client, server, testing, lab and cli as npm would publish them, installs them into an empty project, and there compiles
-// against their types, runs them, and starts the command: node test/release/packages.mjs <node package | this>...
+// Packs all packages as npm would publish them, and installs them into an empty project. Then compiles code against
+// their types, runs it, and starts the CLI.
+// Usage: node test/release/packages.mjs <node package | this>...
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
@@ -36,7 +37,7 @@ import { startMember, type Member, type MemberConfig } from '@polder/server';
 
 export const start: (config: MemberConfig) => Promise<Member> = startMember;
 export const alone: Promise<Member> = startMember();
-// @ts-expect-error: a directory is named by a string
+// @ts-expect-error: the directory must be a string
 export const wrong = startMember({ dataDirectory: 7 });
 `;
 
@@ -68,7 +69,7 @@ export function echo(node: Node): void {
 }
 const echoing = scenario({ replicas: nodes({ name: 'echo', members: 2, program: echo }) });
 export const report: Promise<RunReport> = record(echoing.workload(direct('echo', 'none', ({ fresh }) => ({ f: 'echo', key: '', value: fresh() }))), 1);
-// @ts-expect-error: a node has numbers of milliseconds
+// @ts-expect-error: sleep takes a number of milliseconds
 export const wrong = (node: Node) => node.sleep('1s');
 `;
 
@@ -120,10 +121,10 @@ import { VirtualPlatform } from '@polder/resilience/testing';
 const users = pipeline('users', timeout('1s'), retry({ baseDelay: 1 }), breaker({ consecutiveFailures: 9 }), bulkhead(5));
 let calls = 0;
 const value = await users.run(() => { if (++calls < 3) throw new Error('not yet'); return calls; });
-if (value !== 3) throw new Error('retry is wrong here');
+if (value !== 3) throw new Error('retry returned the wrong value');
 const hung = await timeout(20).tryRun(() => new Promise(() => {}));
 if (hung.ok || hung.error.code !== 'TIMEOUT') throw new Error('the timeout did not end a call that hangs');
-if (simulateContention(10, 'full', 1).calls < 10) throw new Error('the simulation is wrong here');
+if (simulateContention(10, 'full', 1).calls < 10) throw new Error('the simulation made too few calls');
 if (new VirtualPlatform().now() !== 0) throw new Error('virtual time does not begin at 0');
 console.log('resilience runs on', process.version);
 `;
@@ -173,8 +174,8 @@ const event = (index, type, f, value, process) => JSON.stringify({ index, proces
 const history = (read) => [event(0, 'invoke', 'write', 1, 0), event(1, 'ok', 'write', 1, 0),
   event(2, 'invoke', 'read', null, 1), event(3, 'ok', 'read', read, 1)].join('\\n');
 const verdict = (read) => checkLinearizable(parseHistory(history(read))).result;
-if (verdict(1) !== 'valid' || verdict(null) !== 'invalid') throw new Error('the checker is wrong here');
-if (VectorClock.empty.tick('a').compare(VectorClock.empty) !== 'after') throw new Error('the clock is wrong here');
+if (verdict(1) !== 'valid' || verdict(null) !== 'invalid') throw new Error('the checker returned the wrong verdict');
+if (VectorClock.empty.tick('a').compare(VectorClock.empty) !== 'after') throw new Error('the clock returned the wrong order');
 if (new KvStateMachine().keyCount() !== 0) throw new Error('a new state machine has keys');
 if (Object.keys(core).length === 0 || Object.keys(simulation).length === 0) throw new Error('empty exports');
 const addresses = { name: 'solo', id: 1, peerHost: '127.0.0.1', peerPort: 0, clientHost: '127.0.0.1', clientPort: 0 };
@@ -182,12 +183,12 @@ const member = await startMember({ name: 'solo', cluster: 'packed', members: [ad
   breakable: false, logLevel: 'silent' });
 const ready = async () => (await fetch(member.clientUrl + '/readyz')).status === 200;
 for (let left = 600; !(await ready()); left--) {
-  if (left === 0) throw new Error('a cluster of one did not get ready');
+  if (left === 0) throw new Error('the single-member cluster did not become ready');
   await new Promise((resolve) => setTimeout(resolve, 100));
 }
 const store = await connect([new URL(member.clientUrl).host], { timeout: '60s' });
 await store.put('a', 'b');
-if ((await store.get('a')).entry?.text !== 'b') throw new Error('the client is wrong here');
+if ((await store.get('a')).entry?.text !== 'b') throw new Error('the client read the wrong value');
 await store.close();
 await member.close();
 console.log('runs on', process.version);
@@ -205,7 +206,7 @@ const echo = scenario({ replicas: nodes({ name: 'echo', members: 2, program }) }
   .workload(direct('echo', 'none', ({ fresh }) => ({ f: 'echo', key: '', value: fresh() }))).faults(crash());
 const [first, second] = [await record(echo, 1), await record(echo, 1)];
 if (first.operations.ok < 100 || first.violation !== null) throw new Error('asynchronous members do not answer');
-if (first.hash !== second.hash) throw new Error('the same seed gives two runs');
+if (first.hash !== second.hash) throw new Error('the same seed produced two different runs');
 console.log('asynchronous members run on', process.version);
 `;
 
@@ -224,7 +225,7 @@ const added: { id: number }[] = await add(7);
 // @ts-expect-error: the types are really there, not \`any\`
 const read: { id: string }[] = await kysely<{ seats: { id: number } }>(db).selectFrom('seats').selectAll().execute();
 await db.close();
-if (JSON.stringify([added, read]) !== '[[{"id":7}],[{"id":7}]]') throw new Error('the ORM adapters are wrong here');
+if (JSON.stringify([added, read]) !== '[[{"id":7}],[{"id":7}]]') throw new Error('the ORM adapters returned the wrong rows');
 console.log('ORM adapters: ok');
 `;
 
@@ -326,7 +327,7 @@ function runPrograms(node, cwd) {
   console.log('READMEs: ok');
 
   const help = execute(node, [join(project, 'node_modules', 'polder', 'bin', 'polder.js'), '--help'], execOptions);
-  if (!help.includes('polder')) throw new Error('polder --help says nothing');
+  if (!help.includes('polder')) throw new Error('polder --help printed no usage');
   console.log('polder --help: ok');
 }
 

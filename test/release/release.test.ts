@@ -51,7 +51,7 @@ test('the deployment examples name the image of this version, and prefer a local
   expect(text('docs/DEPLOY.md')).toContain(`-t polder:${version} .`);
 });
 
-test('no two services of Compose build the same tag', () => {
+test('no two Compose services build the same tag', () => {
   const { services } = parse(text('examples/deploy/compose.yaml'), { merge: true });
   const tags = Object.entries<{ image?: string }>(services).map(([name, { image = name }]) => image);
   expect(new Set(tags).size).toBe(3);
@@ -100,7 +100,7 @@ test.each(PACKAGES)('the published package %s names its repository, and its READ
   expect(links.filter((link) => !link.startsWith('https://'))).toEqual([]);
 });
 
-test('the website has every page and picture to which its pages link, and leads to the repository for other files', () => {
+test('the website includes every linked page and image, and links to the repository for other files', () => {
   const folder = temporaryDirectory();
   const titles = copyPages(folder, REPOSITORY);
   expect(titles).toMatchObject({ index: 'Polder', CONFIGURATION: 'Configuration' });

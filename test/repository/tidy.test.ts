@@ -44,7 +44,10 @@ describe('the tree', () => {
   });
 });
 
-/** The layers of each package, top row first. A folder may import only from lower rows. See docs/ARCHITECTURE.md. */
+/**
+ * The layers of each package, one per row, highest first. A folder may import only from lower rows. See
+ * docs/ARCHITECTURE.md.
+ */
 const ROWS = {
   core: [['verification'], ['driver', 'registers'], ['log', 'kv'], ['clocks', 'consensus'], ['world'], ['base']],
   server: [
@@ -140,7 +143,7 @@ describe('dependencies', () => {
     expect(inexactVersions).toEqual([]);
   });
 
-  test('an installation from git, for which npm reads only the root’s package.json, brings what every package needs', () => {
+  test("the root package.json has every package's dependencies, because a git install reads only it", () => {
     const read = (path: string) =>
       JSON.parse(text(path)) as Partial<Record<'dependencies' | 'peerDependencies', Record<string, string>>>;
     const packageDependencies = manifests
@@ -221,7 +224,7 @@ describe('imports across packages', () => {
     );
   });
 
-  test('only chaos imports the member whose disk and clock can be broken', () => {
+  test('only chaos imports the member with disk and clock fault injection', () => {
     const importers = commands.filter((path) =>
       listRelativeImports(path).some((target) => target.includes('/chaos/member/')),
     );

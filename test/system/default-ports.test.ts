@@ -31,7 +31,7 @@ describe.runIf(canIsolateNetwork)('polder up', () => {
     return { code: await ended, output: output() };
   }
 
-  test('gives port 2379 to one of several clusters that start together, and the others report it', async () => {
+  test('of several clusters that start together, one gets port 2379 and the others print a notice', async () => {
     const outputs = (await Promise.all(['a', 'b', 'c'].map(up))).map(({ output }) => output());
     expect(outputs.filter((output) => /http:\/\/127\.0\.0\.1:2379 +127\.0\.0\.1:2380 /.test(output))).toHaveLength(1);
     expect(outputs.filter((output) => output.includes('does not use the default port 2379'))).toHaveLength(2);
@@ -43,7 +43,7 @@ describe.runIf(canIsolateNetwork)('polder up', () => {
   });
 
   test.each(['SIGTERM', 'SIGKILL'] as const)(
-    'after %s stops a cluster, its writes do not reach a new cluster on the same ports',
+    'after %s stops a cluster, writes meant for it do not reach a new cluster on the same ports',
     async (signal) => {
       const first = await up('first');
       first.signal(signal);

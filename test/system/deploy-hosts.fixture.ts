@@ -13,7 +13,7 @@ const everywhere = (commands: (name: string, at: number) => string): Promise<str
 await (process.argv[3] === 'containers'
   ? containers(shells as [Shell, Shell, Shell])
   : hosts(shells as [Shell, Shell, Shell]));
-console.log('all of it holds');
+console.log('all steps passed');
 process.exit();
 
 async function hosts([first, , third]: readonly [Shell, Shell, Shell]): Promise<void> {
@@ -28,7 +28,9 @@ async function hosts([first, , third]: readonly [Shell, Shell, Shell]): Promise<
   console.log(await first.run('polder get hello --user root --password-file /etc/polder/root-password'));
 }
 
-/** Names resolve late, and one member returns with another address, as pods do. */
+/**
+ * As with Kubernetes pods, host names resolve only after the members start, and one member restarts with a new address.
+ */
 async function containers([first, second, third]: readonly [Shell, Shell, Shell]): Promise<void> {
   const set = parseAllDocuments(readFileSync(join(project, 'examples/deploy/kubernetes.yaml'), 'utf8'))
     .map((document) => document.toJS())
@@ -53,7 +55,7 @@ EOF`;
   await second.run('kill $(cat /run/polder.pid); wait; ip addr flush dev eth0; ip addr add 10.0.0.12/24 dev eth0');
   await everywhere(() => names(['10.0.0.1', '10.0.0.12', '10.0.0.3']));
   await second.run(`${start(1)}\n${ready(readinessProbe)}`);
-  // With the third one gone, the others need the one with the new address.
+  // With the third member stopped, a quorum requires the member whose address changed.
   await third.run('kill $(cat /run/polder.pid); wait');
   console.log(await first.run('polder put a 2 --endpoints polder-0.polder-members:2379,polder-1.polder-members:2379'));
 }

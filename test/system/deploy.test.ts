@@ -18,12 +18,12 @@ function run(target: 'hosts' | 'containers'): string {
 }
 
 test.runIf(canIsolate)('the commands of docs/DEPLOY.md lead to a cluster with TLS, a user and a backup', () => {
-  expect(run('hosts')).toMatch(/Authentication Enabled[^]*holds\n[^]*world\n[^]*all of it holds/);
+  expect(run('hosts')).toMatch(/Authentication Enabled[^]*holds\n[^]*world\n[^]*all steps passed/);
 });
 
 test.runIf(canIsolate)(
-  'members in containers find each other by names that resolve late, and after a change of address',
+  'members in containers find each other despite delayed DNS and an address change',
   () => {
-    expect(run('containers')).toContain('all of it holds');
+    expect(run('containers')).toContain('all steps passed');
   },
 );

@@ -1,4 +1,7 @@
-/** Processes that serve never load the simulator, the zoo's injected bugs, or the breakable disk and clock of `polder chaos`. */
+/**
+ * Checks that server processes never load the simulator, the zoo's injected bugs, or the fault-injecting disk and clock
+ * of `polder chaos`.
+ */
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';
@@ -41,7 +44,7 @@ async function sourcesLoadedBy(program: string): Promise<string[]> {
   return log.sources();
 }
 
-test('a program that imports the simulator is seen to load the zoo', async () => {
+test('control: the module log detects the zoo when a program imports the simulator', async () => {
   const sources = await sourcesLoadedBy(`import '@polder/core/simulation';`);
   expect(sources.filter((path) => VERIFICATION_ONLY.test(path))).toContainEqual(expect.stringContaining('/zoo/'));
 });

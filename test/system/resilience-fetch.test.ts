@@ -175,10 +175,10 @@ const REPLAYABLE: Record<string, CallStyle> = {
 
 const STREAMED: Record<string, CallStyle> = {
   'a web stream': withBody(() => new Blob(['x']).stream()),
-  'a stream of Node': withBody(() => Readable.from([Buffer.from('x')])),
+  'a Node stream': withBody(() => Readable.from([Buffer.from('x')])),
   'the body of a Request': (call, url) =>
     mutateAfterUse(new Request(url, POST), call, (each) => each.text().catch(() => {})),
-  'the body of a Request, beside a null body': (call, url) => call(new Request(url, POST), { body: null }),
+  'the body of a Request, with a null body in init': (call, url) => call(new Request(url, POST), { body: null }),
   'the body of a Request as init': (call, url) => call(url, new Request(url, POST)),
 };
 
@@ -287,7 +287,7 @@ describe('retries after a redirect', () => {
     if (response.ok) return response;
     throw Object.assign(new Error(`HTTP ${response.status}`), { headers: response.headers });
   };
-  /** Follows redirects with a GET, and names the last request in its errors, as got does. */
+  /** Follows redirects with a GET, and names the last request in its errors, like the `got` library. */
   const viaNodeHttp = (url: string, method: string): Promise<unknown> =>
     new Promise((resolve, reject) => {
       const fail = (error: Error): void => reject(Object.assign(error, { options: { method } }));

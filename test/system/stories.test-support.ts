@@ -23,7 +23,7 @@ export async function loadScenario(service: string): Promise<AnyScenario> {
 /** Returns the story of the first failing seed, without line wrapping. */
 export async function firstStory(scenario: AnyScenario, maxRuns = 300): Promise<string> {
   const [found] = (await run(scenario, { seeds: 100, onSeed: ({ violation }) => violation === null })).violations;
-  if (found === undefined) throw new Error('None of 100 seeds breaks a rule.');
+  if (found === undefined) throw new Error('None of the 100 seeds violates an invariant.');
   const { trace } = await shrink(scenario, (await record(scenario, found.seed)).trace as Trace, { maxRuns });
   const output = await tellRun(scenario, trace.seed, trace);
   const story = formatStory(output.story, { members: trace.members, widthColumns: 2_000 });
@@ -31,7 +31,7 @@ export async function firstStory(scenario: AnyScenario, maxRuns = 300): Promise<
 }
 
 /**
- * Expects a sentence that matches `says` and cites the source line containing `code`. The story must also quote that
+ * Expects a sentence that matches `pattern` and cites the source line containing `code`. The story must also quote that
  * line.
  */
 export function expectLine(story: string, file: string, code: string, says: RegExp): void {

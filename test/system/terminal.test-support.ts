@@ -12,7 +12,7 @@ export interface RunningCommand {
   readonly output: () => string;
   /** Resolves with the exit code, once every process that shares the output has ended. */
   readonly ended: Promise<number | null>;
-  /** Resolves when the output matches, and rejects if the command ends before. */
+  /** Resolves when the output matches, and rejects if the command exits first. */
   readonly waitForOutput: (pattern: RegExp) => Promise<void>;
   /** Sends a signal to the whole process group, as a terminal does for Ctrl-C. */
   readonly signal: (name: NodeJS.Signals) => void;
@@ -85,7 +85,7 @@ export class Terminal {
     this.#env['PATH'] = output();
   }
 
-  /** Presses Ctrl-C in each command that still runs, and waits for its end. */
+  /** Sends Ctrl-C to each running command, and waits for them all to exit. */
   async interruptAll(): Promise<void> {
     const running = [...this.#running];
     for (const { signal } of running) signal('SIGINT');

@@ -1,6 +1,6 @@
 /**
- * An operator's year on the simulated hosts of `year.test.ts`: three hosts and two spare ones. It runs the commands that the docs
- * print, and begins with the first release, whose build is in `versions/8eb0bdf`.
+ * Simulates a year of cluster operations on the hosts of `year.test.ts`: three members and two spares. It runs the
+ * commands from the docs, starting with the first release, whose build is in `versions/8eb0bdf`.
  */
 import { KvStateMachine } from '@polder/core';
 import { type Shell, startHosts, steps } from './hosts.test-support.ts';
@@ -43,7 +43,7 @@ await on(founders, `git checkout ${RELEASED}\n${install}`);
 await on([m1], certificates);
 await on(founders, configuration);
 await on(founders, `node - <<'JS'\n(${asReleased.toString()})()\nJS\n${unit}\n${start}`);
-/** The first release has no port of its own for health. */
+/** Redirects health checks to the client port, because the first release has no separate health port. */
 const inPublic = (commands: string, { name }: Shell): string =>
   commands.replace('http://127.0.0.1:2381', `--cacert /etc/polder/client-ca.crt https://10.0.0.${name.slice(1)}:2379`);
 await on([m1], inPublic(ready, m1));
@@ -56,7 +56,7 @@ for prefix in jobs/ old/; do $as_root role grant-permission jobs readwrite $pref
 );
 await work();
 
-chapter('A rolling upgrade, with the old and the new version as leaders, and a way back');
+chapter('A rolling upgrade, with the old and the new version as leaders, and a rollback');
 const upgrade = only('OPERATIONS.md', '\n## Rolling upgrade', '\n## Limits');
 const change = (shell: Shell, version: string): Promise<void> =>
   on([shell], inPublic(upgrade, shell).replace('VERSION=main', `VERSION=${version}`));

@@ -1,6 +1,6 @@
 /**
- * A client during an operator's year. `write` writes new keys until SIGTERM and notes each acknowledged one in a file; `check`
- * looks whether all of them are there; `fill` writes large values until there is no space.
+ * The client workload of `year.test.ts`. `write` writes new keys until SIGTERM, and logs each acknowledged key to a
+ * file. `check` verifies that all logged keys exist. `fill` writes large values until the quota is exhausted.
  */
 import { appendFileSync, readFileSync } from 'node:fs';
 import { ClientError, connect } from '@polder/client';
@@ -40,7 +40,7 @@ async function write(): Promise<void> {
     }
   };
   await Promise.all(Array.from({ length: WRITERS }, (_, id) => writer(id)));
-  console.log(`the client wrote all the time: ${JSON.stringify(counts)}`);
+  console.log(`results of the continuous writes: ${JSON.stringify(counts)}`);
 }
 
 async function check(): Promise<void> {

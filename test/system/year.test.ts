@@ -20,7 +20,7 @@ const canRun =
   succeeds('git', 'cat-file', '-e', `${RELEASED_COMMIT}^{commit}`);
 if (!canRun)
   console.warn(
-    `SKIPPED: an operator's year needs Linux, root, iproute2, etcd-client, and the commit ${RELEASED_COMMIT}`,
+    `SKIPPED: the year-of-operations test needs Linux, root, iproute2, etcd-client, and the commit ${RELEASED_COMMIT}`,
   );
 
 /** Builds the first release with the dependencies of this checkout. */

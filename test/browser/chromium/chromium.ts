@@ -28,7 +28,7 @@ export function launch(executablePath: string): Promise<Browser> {
   return chromium.launch({ executablePath, headless: true, args: FLAGS, timeout: LAUNCH_MS });
 }
 
-/** Opens a blank page, runs `before` in it, and then loads `entry` with all its imports. */
+/** Opens a blank page, runs `setup` in it, and then loads `entry` with all its imports. */
 export async function openPage(browser: Browser, entry: URL, before?: () => void): Promise<Page> {
   const page = await browser.newPage();
   page.setDefaultTimeout(LAUNCH_MS);

@@ -12,7 +12,7 @@ const ENTRY = new URL('./page.ts', import.meta.url);
 const path = chromiumPath();
 if (path === null) console.warn('skipped: chromium is not installed (apt-get install chromium)');
 
-/** Wraps the steps of the events that follow event number `after` in the form that `firstDivergence` compares. */
+/** Converts `steps` to the form that `firstDivergence` compares. They cover the events after number `after`. */
 function toStrand(after: number, steps: readonly (readonly Step[])[]): Strand {
   const at = (event: number): readonly Step[] => steps[event - after - 1] ?? [];
   const hashes = [0];
@@ -34,7 +34,7 @@ async function describeDivergence(page: Page, name: Name, seed: number, inNode: 
     query,
   );
   const divergence = firstDivergence(toStrand(after, stepsOf(name, seed, after, upTo)), toStrand(after, browserSteps));
-  return `${name}, seed ${seed}, Node (one) and Chromium (other): ${divergence?.sentence ?? 'the second time they agree'}`;
+  return `${name}, seed ${seed}, Node (one) and Chromium (other): ${divergence?.sentence ?? 'the runs agree when repeated'}`;
 }
 
 describe.skipIf(path === null)('Chromium', () => {

@@ -89,7 +89,7 @@ describe.skipIf(lacksChromium)('sharing the lab', () => {
     await other.close();
   });
 
-  test('without a public address, the page says that its link stays on this computer', async () => {
+  test('without a public address, the page warns that the link works only on this computer', async () => {
     const page = await visit(lab.url, CLIPBOARD);
     await publish(page, null);
     expect(await copy(page)).toMatch(`${new URL(lab.url).origin}/#`);
@@ -108,7 +108,7 @@ describe.skipIf(lacksChromium)('sharing the lab', () => {
     await other.close();
   });
 
-  test('a lesson’s page has its text and its picture without scripts', async () => {
+  test('a lesson’s page shows its text and picture with JavaScript disabled', async () => {
     const page = await visit(`${home}lessons/elections.html`, { javaScriptEnabled: false });
     expect(await page.title()).toMatch(/^Elections: leader election in Raft – /);
     await page.getByRole('heading', { name: 'What to remember' }).waitFor();

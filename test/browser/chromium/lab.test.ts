@@ -72,7 +72,7 @@ describe.skipIf(lacksChromium)('the lab', () => {
     await waitForCaption(page, /^The network is cut/);
     await page.getByRole('button', { name: 'Heal the network' }).click();
     await waitForCaption(page, LEADER_CAPTION);
-    // The cut may have lasted long enough for an election, and followers send nothing to each other.
+    // Look up the leader again: the partition may have caused an election, and only the leader's links carry messages.
     const first = await currentLeader(page);
     const link = page.getByRole('button', { name: new RegExp(`^Link from ${first} to`) }).first();
     // Dispatch the click directly to the link, because a passing message may cover it.
@@ -119,7 +119,7 @@ describe.skipIf(lacksChromium)('the lab', () => {
     await page.close();
   });
 
-  test('a link shows the same moment to others', async () => {
+  test('a shared link opens the run at the same moment', async () => {
     const page = await open();
     await waitForCaption(page, LEADER_CAPTION);
     await page.keyboard.press('k');

@@ -48,7 +48,7 @@ describe.skipIf(lacksChromium)('the end of a lesson', () => {
   test.each([
     { colorScheme: 'light', viewport: WIDE },
     { colorScheme: 'dark', viewport: PHONE },
-  ] as const)('lets people switch on jitter and a bulkhead: $colorScheme, $viewport.width pixels', async (options) => {
+  ] as const)('lets the user enable jitter and a bulkhead: $colorScheme, $viewport.width pixels', async (options) => {
     const page = await lab.open('#load?view=herd', options);
     await page.getByRole('heading', { name: 'breaks down again and again' }).waitFor();
     await page.getByRole('switch', { name: 'Back-off' }).click();
@@ -75,7 +75,7 @@ describe.skipIf(lacksChromium)('the end of a step, on a phone', () => {
 
   // One step for each kind of picture.
   test.each(['breaker/2', 'chaos/2', 'retries/2', 'causality/3', 'levels/3', 'reads/3', 'quorums/1'])(
-    '%s keeps its picture in sight, and so does the next step',
+    '%s keeps its picture in the viewport, and so does the next step',
     async (step) => {
       const options = { viewport: PHONE, isMobile: true, hasTouch: true, reducedMotion: 'reduce' } as const;
       const page = await lab.openFastForwarded(`#lessons/${step}`, options);

@@ -22,7 +22,7 @@ describe.skipIf(lacksChromium)('the PBFT lesson and lessons with custom illustra
     return answers;
   }
 
-  test('a lying replica is caught, two are not', async () => {
+  test('PBFT tolerates one Byzantine replica, but not two', async () => {
     const page = await open('#lessons/pbft');
     expect(await collectCorrectAnswers(page)).toEqual([
       'Each what it has heard',
@@ -66,7 +66,7 @@ describe.skipIf(lacksChromium)('the PBFT lesson and lessons with custom illustra
     await page.close();
   });
 
-  test('a step with a picture has a link, is answered by keys alone, and can be watched again', async () => {
+  test('an illustrated step has its own URL, works with the keyboard alone, and can be replayed', async () => {
     const page = await lab.open('#lessons/clocks/3');
     await page.getByRole('button', { name: 'Play' }).waitFor();
     await page.keyboard.press('3');
@@ -92,7 +92,7 @@ describe.skipIf(lacksChromium)('the PBFT lesson and lessons with custom illustra
     await page.close();
   });
 
-  test('the picture of a chaos test marks the seeds that fail, the lost write, and the leader that lacks it', async () => {
+  test('the chaos lesson marks the failing seeds, the lost write, and the leader that lacks it', async () => {
     const page = await open('#lessons/chaos/2', { reducedMotion: 'reduce' });
     await page.locator('.option').first().click();
     await page.locator('.option.right').waitFor();
@@ -104,7 +104,7 @@ describe.skipIf(lacksChromium)('the PBFT lesson and lessons with custom illustra
     await page.close();
   });
 
-  test('a picture waits for its own frames, however slowly they come', async () => {
+  test('a picture stays empty until its own frames arrive, however slowly', async () => {
     const page = await lab.open('#lessons/levels/5');
     await page.locator('.registers').waitFor();
     // From now on the worker never answers, so the frames of the first lesson stay.
@@ -120,7 +120,7 @@ describe.skipIf(lacksChromium)('the PBFT lesson and lessons with custom illustra
   test.each([
     { width: 720, height: 450 },
     { width: 360, height: 450 },
-  ])('the picture is in sight while it shows the answer, in a window of $width × $height', async (viewport) => {
+  ])('the picture stays in the viewport while the answer plays, in a $width × $height window', async (viewport) => {
     const page = await lab.open('#lessons/quorums/1', { viewport });
     await page.locator('.replica').first().waitFor();
     // The focus moves to the explanation when the animation ends, so measure in the last frame before that.

@@ -95,7 +95,7 @@ describe.skipIf(path === null)('the queue page in a browser', () => {
     expect(await queue.failed()).toEqual([]);
   });
 
-  test('another site can neither send its forms nor frame it', async () => {
+  test("another site can neither submit the page's forms nor embed it in a frame", async () => {
     const markup = `<iframe src="${url}"></iframe><form method="post" action="${url}?queue=mail&do=pause"><button>Win</button></form>`;
     await page.goto(await serve((_, response) => response.setHeader('content-type', 'text/html').end(markup)));
     expect(await page.frameLocator('iframe').getByRole('heading', { name: 'Queues' }).count()).toBe(0);
@@ -107,7 +107,7 @@ describe.skipIf(path === null)('the queue page in a browser', () => {
   test.each([
     [1440, 'light'],
     [390, 'dark'],
-  ] as const)('is accessible at %i px, %s, also with long names', async (width, colorScheme) => {
+  ] as const)('is accessible at %i px, %s, even with long names', async (width, colorScheme) => {
     const long = 'x'.repeat(300);
     await store.queue(long).add(long, { id: long });
     await store.put(`queues/${long}/failed/${long}`, JSON.stringify({ value: long, error: long }));

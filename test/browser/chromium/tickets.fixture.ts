@@ -1,4 +1,4 @@
-/** A scenario as people write one, with a mistake: members answer before their disk has stored anything. */
+/** A typical user-written scenario with a bug: members respond before their write is durable. */
 import {
   check,
   crash,
@@ -11,7 +11,7 @@ import {
   scenario,
 } from '@polder/testing';
 
-/** Text that would do something if a page or a picture took it for markup. */
+/** Text that would run a script if a page or an image interpreted it as markup. */
 const MARKUP = '</script><img src=x onerror="alert(1)">';
 
 type Message =

@@ -17,7 +17,7 @@ export function findChromium(): string | null {
       } catch {}
     }
   }
-  console.warn('!! SKIPPED: no Chromium on PATH (Debian: apt-get install chromium): what runs in a page is not tested');
+  console.warn('!! SKIPPED: no Chromium on PATH (Debian: apt-get install chromium): browser tests do not run');
   return null;
 }
 
@@ -33,7 +33,8 @@ export async function bundle(entry: string): Promise<string> {
 }
 
 /**
- * Serves a blank page that loads `script`. Other paths get the status that `statusFor` returns, or hang if it is null.
+ * Serves a blank page that loads `script`. Requests for other paths get the status that `statusFor` returns, or hang if
+ * it returns null.
  */
 export async function serve(
   script: string,

@@ -47,7 +47,7 @@ async function enableUsers(url: string): Promise<void> {
 }
 
 test.skipIf(executablePath === null)(
-  '@polder/client/browser uses a member from a page of an allowed origin',
+  '@polder/client/browser connects to a member from a page on an allowed origin',
   async () => {
     const script = await bundle(createRequire(import.meta.url).resolve('@polder/client/browser'));
     const { url, server } = await serve(script, () => 404);

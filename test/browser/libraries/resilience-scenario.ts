@@ -6,7 +6,9 @@ import { BROWNOUT, simulateFleet } from '@polder/resilience/fleet';
 export interface PageReport {
   readonly retried: { readonly status: number; readonly attempts: number };
   readonly hung: { readonly code: unknown; readonly signalAborted: boolean };
+  /** The error code of a call that the open circuit breaker rejects. */
   readonly open: unknown;
+  /** The error with which an aborted call fails. */
   readonly aborted: unknown;
   readonly slotTaken: boolean;
   readonly samples: string;

@@ -47,7 +47,9 @@ export function etcdProgram({
   };
 }
 
-/** Starts an empty single-member etcd, calls `ask` with its address, and then removes it. */
+/**
+ * Starts an empty single-member etcd, calls `callback` with its address, and then shuts it down and deletes its data.
+ */
 export async function askEtcd<Result>(ask: (address: string) => Promise<Result>): Promise<Result> {
   const cluster = await ProcessCluster.launch(etcdProgram(), 1);
   try {

@@ -8,5 +8,5 @@ export async function failureOf(call: Promise<unknown>): Promise<ClientError> {
     if (error instanceof ClientError) return error;
     throw error;
   }
-  throw new Error('the call succeeded');
+  throw new Error('Expected the call to fail, but it succeeded.');
 }

@@ -1,4 +1,6 @@
-/** Members that run in the test's own process. A test file that starts any calls `afterEach(closeMembers)`. */
+/**
+ * Members that run in the test's own process. A test file that starts such members must call `afterEach(closeMembers)`.
+ */
 import { join } from 'node:path';
 import {
   type EmbeddedOptions,
@@ -100,7 +102,7 @@ export async function startClusterOf<Each extends Replica>(
   const starting = addresses.map(({ name }) =>
     track(start({ ...shared, name, ...(directory !== undefined && { dataDirectory: join(directory, name) }) })),
   );
-  // If one fails to start, the others must be tracked before the test's cleanup runs.
+  // If one member fails to start, the others must be tracked before the test's cleanup runs.
   await Promise.allSettled(starting);
   const members = (await Promise.all(starting)) as Each[] as [Each, Each, Each];
   await Promise.all(members.map(ready));

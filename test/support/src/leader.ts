@@ -1,14 +1,17 @@
 /** Finds the leader of a cluster, wherever its members run. */
 import { type WaitOptions, waitFor } from './waiting.ts';
 
-/** What one member reports about itself. `leader` is null while it knows none. */
+/** What one member reports about itself. `leader` is null while the member knows of no leader. */
 export interface LeaderView {
   readonly self: string;
   readonly leader: string | null;
   readonly term: number;
 }
 
-/** Resolves once all members follow the same one of them in the same term. `getView` returns null for a member that is down. */
+/**
+ * Resolves with the leader once all members agree on it and on the term. `getView` returns null for a member that is
+ * down.
+ */
 export function waitForLeader<Member>(
   members: readonly Member[],
   getView: (member: Member) => LeaderView | null | Promise<LeaderView | null>,

@@ -21,7 +21,10 @@ function tryListen(port: number): Promise<Server | null> {
   });
 }
 
-/** A process owns a range for as long as it listens on the range's first port, which keeps concurrent test runs apart too. */
+/**
+ * Claims a port range. A process owns the range for as long as it listens on the first port, so even concurrent test
+ * runs do not collide.
+ */
 async function claimRange(): Promise<number> {
   for (let index = 0; index < RANGES; index++) {
     const first = LOWEST_PORT + ((process.pid + index) % RANGES) * PORTS_PER_RANGE;

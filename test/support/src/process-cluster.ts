@@ -38,7 +38,10 @@ export interface ServerProgram {
   readonly name: string;
   /** Returns the executable and its arguments. */
   command(member: ProcessMember, cluster: ProcessCluster): readonly [string, ...string[]];
-  /** Partitions a member from the others, or heals that. Only breakable programs have it. */
+  /**
+   * Partitions a member from the others, or heals the partition. Implemented only by servers that support fault
+   * injection.
+   */
   setIsolated?(member: ProcessMember, isIsolated: boolean): Promise<void>;
   /** Releases any resources other than the processes. */
   close?(): Promise<void>;
@@ -126,7 +129,7 @@ export class ProcessCluster {
   /** Partitions a member from the others until `repair`. Clients still reach it. */
   async isolate(member: ProcessMember): Promise<void> {
     if (this.#program.setIsolated === undefined) {
-      const message = `This cluster of ${this.#program.name} cannot be partitioned. Start a breakable one.`;
+      const message = `This cluster of ${this.#program.name} cannot be partitioned. Start a breakable cluster.`;
       throw Object.assign(new Error(message), { code: 'NotBreakable' });
     }
     this.#isolatedMembers.add(member);

@@ -29,7 +29,7 @@ export class FaultyProxy {
   }
 
   static async start(targetPort: number): Promise<FaultyProxy> {
-    // Allow half-open connections. Otherwise the proxy would close one whose client is still reading.
+    // Allow half-open connections. Otherwise the proxy would close a connection whose client is still reading.
     const server = createServer({ allowHalfOpen: true });
     await once(server.listen(0, '127.0.0.1'), 'listening');
     return new FaultyProxy(server, targetPort);
@@ -84,7 +84,7 @@ export class FaultyProxy {
       if (!link.isCut && !server.write(bytes)) pauseUntilDrained(client, server);
     });
     server.on('data', (bytes: Buffer) => {
-      // Tell the response from HTTP/2 SETTINGS and PING acknowledgements by its length.
+      // Use the length to distinguish the response from HTTP/2 SETTINGS and PING acknowledgements.
       if (isDroppingResponse && bytes.length > MAX_CONTROL_BYTES) return void client.destroy();
       if (link.isCut || isDroppingResponse) return;
       this.bytesToClients += bytes.length;

@@ -29,7 +29,7 @@ export function text(path: string): string {
   return readFileSync(join(root, path), 'utf8');
 }
 
-/** The titles given to test, it and describe, also to `test.each(...)(title)`. */
+/** Returns the titles passed to `test`, `it` and `describe`, including `test.each(...)(title)`. */
 export function titles(source: string): string[] {
   const title = /(?:\b(?:test|it|describe)\b[^'"`\n(]*\(|\)\()\s*(['"`])((?:\\.|(?!\1)[^\\])*)\1/g;
   return [...source.matchAll(title)].map((match) => match[2] ?? '');

@@ -15,7 +15,7 @@ export interface WaitOptions {
 }
 
 /**
- * Polls until `probe` returns neither null nor false, and resolves with that value. `what` names the awaited condition
+ * Polls until `probe` returns neither null nor false, and resolves with that value. `description` names the awaited condition
  * in the timeout error.
  */
 export async function waitFor<Value>(

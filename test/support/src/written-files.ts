@@ -12,8 +12,8 @@ const tryStat = (path: string): BigIntStats | undefined => fs.lstatSync(path, { 
 const contentVersion = ({ size, mtimeNs }: BigIntStats): string => `${size} ${mtimeNs}`;
 
 /**
- * Follows POSIX: the content of a file is durable after an fsync of the file, and its name after an fsync of its
- * directory. It sees the calls of this thread only, and none from native code such as LMDB and SQLite.
+ * Records syncs, with POSIX semantics: a file's content is durable after an fsync of the file, and its name after an
+ * fsync of its directory. Only this thread's calls are seen, not those of native code such as LMDB and SQLite.
  */
 class DurabilityRecorder {
   readonly #root: string;

@@ -19,7 +19,8 @@ export class NotSimulated extends Error {
 export type Exports = Readonly<Record<string, unknown>>;
 
 /**
- * The exports of modules that must never be loaded: `domain` would patch all real event emitters, and `repl` loads it.
+ * The exports of modules that must never be loaded: `domain` would patch all real event emitters, and `repl` loads
+ * `domain`.
  */
 const NEVER_LOADED: Readonly<Record<string, readonly string[]>> = {
   'node:domain': ['Domain', 'create', 'createDomain'],

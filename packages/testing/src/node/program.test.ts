@@ -77,7 +77,7 @@ it('gives each member its own table of MIME types if the program can change it',
   expect(lines).toEqual(['1: Content-Type image/own', '2: Content-Type application/octet-stream']);
 });
 
-it('counts the responses that clients get by route and status, with ids replaced by a placeholder', async () => {
+it('counts client responses by route and status, with ids replaced by a placeholder', async () => {
   let id = 0;
   const { report } = await runProgram(
     `import { createServer } from 'node:http';

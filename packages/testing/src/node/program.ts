@@ -56,7 +56,7 @@ export interface HostService extends HostOptions {
     readonly host: Host;
     /** `load('node:net')` returns the simulated module. */
     readonly load: (name: string) => unknown;
-    /** Registers the listener for commands of the fault `control`. */
+    /** Registers the listener for commands of the `control` fault. */
     readonly onControl: (listener: (command: Control) => void) => void;
   }) => void | Promise<void>;
 }
@@ -83,8 +83,8 @@ export interface ProgramOptions<State = unknown> extends LoadOptions {
   /** Invariants over the exposed states, checked after every event. Each returns true or describes the violation. */
   readonly always?: NonNullable<ProgramsOptions<Intent, State>['always']>;
   /**
-   * The convergence check for `eventually`. Returns null if the exposed states are idle and agree, or else a
-   * description of what is missing.
+   * The convergence check for `eventually`. Returns null if the exposed states show that the members are idle and
+   * agree. Otherwise describes why they have not converged.
    */
   readonly settled?: (states: States<State>) => string | null;
   /** Whether a member in this state is the leader. Required by faults that target leaders. */

@@ -33,7 +33,7 @@ export function createSimulatorGlobal(host: Host): { readonly polder: Simulator;
     },
     reached: (name) => {
       if (typeof name === 'string' && name !== '') host.mark(name);
-      else throw new TypeError('polder.reached needs the name of a situation, such as "a retry".');
+      else throw new TypeError('polder.reached needs the name of a coverage point, such as "a retry".');
     },
   };
   return { polder, state: () => getExposedState() as Json };

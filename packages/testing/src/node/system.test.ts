@@ -202,7 +202,7 @@ describe('a program runs as in Node:', () => {
       ['20 false 1 1'],
     ],
     [
-      'it can extend the classes of HTTP, and log without the console',
+      'it can extend the HTTP classes, and log without the console',
       `
         import { write } from 'node:fs';
         import { IncomingMessage } from 'node:http';
@@ -266,7 +266,7 @@ it.each([
   expect(report.violation?.rule).toBe(rule);
 });
 
-it('lets the listeners of `exit` finish, and then runs nothing more', async () => {
+it('lets `exit` listeners finish, and then runs nothing more', async () => {
   const source = `
     process.on('exit', (code) => console.log('exit', code));
     process.exitCode = 4;

@@ -19,7 +19,7 @@ interface Engine extends Transform {
   readonly _handle: { cb: () => void; write: AnyFunction; writeSync: AnyFunction } | null;
 }
 
-/** Patches a zlib stream so that it works synchronously in this thread, on the simulated thread pool. */
+/** Patches a zlib stream to do its work in this thread, scheduled by the simulated thread pool. */
 function useSimulatedPool(pool: ThreadPool, engine: Engine): Engine {
   const handle = engine._handle;
   if (handle === null) return engine;

@@ -33,8 +33,8 @@ describe('asynchronous members', () => {
     const module = (name: string): string => JSON.stringify(fileURLToPath(new URL(name, import.meta.url)));
     const program = `
       import { record } from ${module('./run.ts')};
-      import { seats, theatre } from ${module('./ticket-shop.test-support.ts')};
-      process.stdout.write((await record(theatre(seats(false)), 7)).hash);
+      import { createBookingScenario, createTicketShop } from ${module('./ticket-shop.test-support.ts')};
+      process.stdout.write((await record(createBookingScenario(createTicketShop(false)), 7)).hash);
     `;
     const flags = ['--disable-warning=ExperimentalWarning', '--experimental-strip-types', '--input-type=module', '-e'];
     const child = spawnSync(process.execPath, [...flags, program], { encoding: 'utf8' });
@@ -44,7 +44,7 @@ describe('asynchronous members', () => {
 
   test('a recorded run and its shrunk trace can be replayed', async () => {
     const { trace, hash, violation } = await record(buggyShop, 1);
-    if (trace === null) throw new Error('a recorded run has a trace');
+    if (trace === null) throw new Error('Expected the recorded run to have a trace.');
     expect(await replay(buggyShop, trace)).toMatchObject({ hash, violation });
     const shrunk = await shrink(buggyShop, trace);
     expect(shrunk.trace.script.length).toBeLessThan(8);
@@ -103,7 +103,7 @@ describe('asynchronous members', () => {
   });
 
   test.each(['run', 'record', 'timeline', 'explore'] as const)(
-    'the synchronous method %s rejects them, and its error names the alternative',
+    'the synchronous method %s rejects such members, and its error names the alternative',
     (method) => {
       const arguments_ = { run: { seeds: 1 }, record: 1, timeline: 1, explore: {} };
       const call = (): unknown => (correctShop[method] as (argument: unknown) => unknown)(arguments_[method]);
@@ -112,7 +112,7 @@ describe('asynchronous members', () => {
   );
 });
 
-test('synchronous scenarios give the same results as with their own methods', async () => {
+test("for a synchronous scenario, `run` and `record` match the scenario's own methods", async () => {
   const raft = generalRaft();
   const recorded = await record(raft, 2);
   expect(recorded).toEqual(raft.record(2));

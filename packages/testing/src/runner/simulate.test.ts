@@ -63,7 +63,7 @@ test('POLDER_SEED reproduces the failure with and without its trace, and passes 
   await simulate({ scenario: correctShop, out })(VITEST_CONTEXT);
 });
 
-test('a rerun with POLDER_SEED stops in the debugger before the last reported step, or at POLDER_STOP', async () => {
+test('a POLDER_SEED rerun pauses the debugger before the last reported step, or at POLDER_STOP', async () => {
   let nowUs = 0;
   const observedShop = buggyShop.always({
     name: 'Clock',
@@ -123,7 +123,7 @@ test('`run` names an earlier violation if a later seed cannot run', async () => 
   const failing = buggyShop.always({
     name: 'Throws',
     holds: ({ simulation }) => {
-      if (simulation.seed === 4) throw new Error('a mistake of the scenario');
+      if (simulation.seed === 4) throw new Error('a bug in the scenario');
       return true;
     },
   });

@@ -61,7 +61,7 @@ interface VitestTask {
 
 type TestFunction = (context?: TestContext) => Promise<void>;
 
-/** What Vitest passes to the hook of `onTestFailed`. */
+/** What Vitest passes to an `onTestFailed` hook. */
 interface FailedTest {
   readonly task: { readonly result?: { errors?: { readonly message: string }[] } };
 }
@@ -208,9 +208,9 @@ function nodeFlags(): string {
 }
 
 async function runTest(settings: Settings, test: Test): Promise<void> {
-  const seed = numberFromEnv('POLDER_SEED', /^\d{1,15}$/, 'the number of a seed');
+  const seed = numberFromEnv('POLDER_SEED', /^\d{1,15}$/, 'a seed number');
   if (seed === null) return search(settings, test);
-  const stopMs = numberFromEnv('POLDER_STOP', /^\d+(?:\.\d+)?$/, 'a time of the story in milliseconds, such as 2.5');
+  const stopMs = numberFromEnv('POLDER_STOP', /^\d+(?:\.\d+)?$/, 'the time of a reported step in milliseconds, such as 2.5');
   const finding = await reproduceSeed(settings, test, seed);
   if (finding === null) return;
   const error = createFailureError(finding, settings, test);
@@ -228,7 +228,7 @@ async function search(settings: Settings, test: Test): Promise<void> {
   });
   const [violation] = traceable(report);
   if (violation !== undefined) {
-    // Printed now, because the runner may time out during shrinking and report only that.
+    // Print the violation now, because the runner may time out during shrinking and report only the timeout.
     console.error(`${test.name}: ${formatHeadline(violation)}`);
     const { trace } = await record(scenario, violation.seed);
     throw createFailureError(await saveAndShrink(settings, test, trace as Trace), settings, test);

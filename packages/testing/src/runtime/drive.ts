@@ -32,7 +32,7 @@ const settleEventLoop: Settle = () => new Promise((resolve) => void realSetImmed
 
 /**
  * Waits only for promises to settle, which is five times faster. Unhandled errors surface only after an event-loop
- * iteration, so a run that has one is rerun with `settleEventLoop`.
+ * iteration, so a run with such an error is rerun with `settleEventLoop`.
  */
 const settlePromises: Settle = () => new Promise((resolve) => process.nextTick(resolve));
 
@@ -134,7 +134,10 @@ function getRunState<Types extends ProtocolTypes>({ simulation }: Run<Types>): R
   return (simulation.protocolRun as AsyncRun<Types>).shared;
 }
 
-/** Routes unhandled errors to `onError` instead of the process's listeners. Returns a function that restores them. */
+/**
+ * Routes unhandled errors to `onError` instead of the process's listeners. Returns a function that restores the
+ * listeners.
+ */
 function catchErrors(onError: (error: unknown, event: UncaughtEvent) => void): () => void {
   const events = ['unhandledRejection', 'uncaughtException'] as const;
   const savedListeners = events.map((event) => ({ event, listeners: process.rawListeners(event as 'exit') }));

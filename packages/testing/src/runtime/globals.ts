@@ -19,8 +19,8 @@ const memberGlobals = new AsyncLocalStorage<Simulated | undefined>();
 let isInstalled = false;
 
 /**
- * Returns a function that runs code with this member's timers, clocks and random numbers. Unless `fetch` is given,
- * calls to it throw.
+ * Returns a function that runs code with this member's timers, clocks and random numbers. The global `fetch` throws
+ * unless a replacement is passed.
  */
 export function createGlobalsRunner(host: Host, fetch: unknown = notSimulated('fetch')): (code: () => void) => void {
   routeGlobals();

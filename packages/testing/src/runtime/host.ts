@@ -28,8 +28,8 @@ export interface Host {
   /** Returns a random integer from 0 to `bound` - 1. */
   draw(bound: number): number;
   /**
-   * Calls `expired` once, after this time by the member's own clock. Returns a function that cancels the timer.
-   * `keepsAlive` says whether a Node process waits for the timer before it ends by itself. Default: yes.
+   * Calls `callback` once, after `afterUs` on the member's own clock. Returns a function that cancels the timer.
+   * `keepsAlive` says whether the pending timer keeps a Node process alive. Default: true.
    */
   setTimer(afterUs: number, expired: () => void, keepsAlive?: () => boolean): () => void;
   /**
@@ -42,9 +42,9 @@ export interface Host {
   /** Returns the member's disk, for synchronous operations. Throws if this incarnation has ended. */
   disk(): SimulatedDisk;
   /**
-   * Marks a crash point inside a synchronous call. If the `crashInCall` fault hits this point, this method calls
-   * `last`, which may report a final action, and `release`, which closes the process's handles, and then throws. Peers
-   * notice the closed handles only if the machine keeps its power. Later calls have no effect.
+   * Marks a crash point inside a synchronous call. If the `crashInCall` fault hits this point, the method calls
+   * `onCrash` (which may report a final action) and `release` (which closes the process's handles), and then throws.
+   * Peers notice the closed handles unless the crash is a power loss. Later calls have no effect.
    */
   step(last: () => void, release?: () => void): void;
   /** Responds to a client's operation. Only the first response counts. */
@@ -91,9 +91,9 @@ export interface Program<Request = Intent> {
   onOperation(id: number, operation: Request): void;
   /** Returns the member's state for invariants, as plain JSON. */
   state?(): Json;
-  /** Called for the fault `terminate` if `stopsGracefully` is set. The program must exit and restart by itself. */
+  /** Called for the `terminate` fault if `stopsGracefully` is set. The program must exit and restart by itself. */
   onTerminate?(graceMs: number): void;
-  /** Called for the fault `control`. */
+  /** Called for the `control` fault. */
   onControl?(command: Control): void;
   /** Returns false between `onTerminate` and the program's restart. */
   isReady?(): boolean;
@@ -147,8 +147,8 @@ export interface ProgramsOptions<Request, State> {
   /** Invariants, checked after every event. Each returns true, or a sentence that describes the violation. */
   readonly always?: readonly { readonly name: string; readonly holds: (states: States<State>) => true | string }[];
   /**
-   * The convergence check for `eventually`. Returns null if the members are idle and agree, or else a description of
-   * what is missing.
+   * The convergence check for `eventually`. Returns null if the members are idle and agree. Otherwise describes why
+   * they have not converged.
    */
   readonly settled?: (states: States<State>) => string | null;
   /** Returns the content of a frame for reports, without its kind. */

@@ -19,6 +19,7 @@ import { type MessageKinds } from './message-kinds.ts';
 /** The status of a member that runs asynchronous code. */
 export interface ProgramStatus {
   readonly member: number;
+  /** Whether the member is the leader. */
   readonly leads: boolean;
   /** False while the member is being replaced after SIGTERM. */
   readonly ready?: boolean;
@@ -53,7 +54,7 @@ export interface RunState {
   stray: string | null;
   /** The number of visits to each named coverage point. */
   readonly marks: Map<string, number>;
-  /** The HTTP responses that clients got. Missing until there is one. */
+  /** Counts of the HTTP responses that clients received. Absent until the first response. */
   responses?: ResponseCounts;
   /** Traces the programs while a story is being recorded. The driver must end it. */
   tracer?: Tracer;
@@ -162,6 +163,7 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
     else this.#tasks.push(() => this.#program?.onControl?.(command));
   }
 
+  /** Queues this incarnation for the driver if it has pending tasks, and schedules its next wake-up. */
   turn(): void {
     if (this.#tasks.length > 0) this.#shared.waiting.push(this);
     this.#scheduleWakeUp();
@@ -267,7 +269,9 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
     this.#program?.end?.();
   }
 
-  /** A crash point. If a fault strikes here, calls `last` and `release`, and ends the incarnation by throwing. */
+  /**
+   * If a fault is injected at this crash point, calls `onCrash` and `release`, and ends the incarnation by throwing.
+   */
   #step(last: () => void, release?: () => void): void {
     const interruption = this.#mayAct('used its disk')
       ? (this.#environment.files?.onStep(++this.#steps) ?? null)
@@ -286,7 +290,7 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
     const { marks, tracer } = this.#shared;
     if (!marks.has(name) && marks.size === MAX_MARKS) {
       return this.fail(
-        new RangeError(`a run marks at most ${MAX_MARKS} situations; leave values out of names such as "${name}"`),
+        new RangeError(`a run marks at most ${MAX_MARKS} coverage points; leave values out of names such as "${name}"`),
       );
     }
     marks.set(name, (marks.get(name) ?? 0) + 1);
@@ -329,7 +333,7 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
       wallMs: () => clock.wallMs(),
       draw: (bound) => (this.#mayAct('drew a random number') ? random.below(RANDOM_STREAM, bound) : 0),
       setTimer: (afterUs, expired) => {
-        assert(Number.isSafeInteger(afterUs) && afterUs >= 0, 'a timer is set for an integer number of microseconds');
+        assert(Number.isSafeInteger(afterUs) && afterUs >= 0, 'the timer delay must be a whole number of microseconds');
         const id = ++this.#lastTimer;
         if (this.#mayAct('set a timer')) this.#timers.set(id, { id, atUs: clock.monotonicUs() + afterUs, expired });
         return () => this.#timers.delete(id);

@@ -161,7 +161,7 @@ describe('a simulated node', () => {
     expect(fail).toBe(0);
   });
 
-  test('forgets everything in a crash except what it has saved, and its earlier incarnations never act again', async () => {
+  test('keeps only saved state across a crash, and its earlier incarnations never act again', async () => {
     const acts: { readonly node: string; readonly start: number; readonly life: number }[] = [];
     let starts = 0;
     await runAskWorkload((node) => {
@@ -197,7 +197,7 @@ describe('a simulated node', () => {
       },
     ],
     [
-      'nobody catches an exception of a timer',
+      'a timer callback throws',
       () => {
         setTimeout(() => {
           throw new TypeError('oops');
@@ -212,7 +212,7 @@ describe('a simulated node', () => {
     expect(simulatedUs).toBeLessThan(50_000);
   });
 
-  test('gets virtual timers, clocks and randomness from the Node globals, while the test keeps real ones', async () => {
+  test('gets virtual timers, clocks and randomness as globals, while the test keeps the real ones', async () => {
     const seen: unknown[] = [];
     const program: NodeProgram = (node) =>
       node.on('ask', async () => {
@@ -243,7 +243,7 @@ describe('a simulated node', () => {
     expect([new Date() instanceof Date, new Date().constructor]).toEqual([true, Date]);
   });
 
-  test('cannot use files, and a promise that real I/O resolves ends the run with an explanatory error', async () => {
+  test('cannot use files, and awaiting real I/O ends the run with an explanatory error', async () => {
     const { violation } = await runAskWorkload((node) =>
       node.on('ask', async () => ({ value: (await readFile('/dev/null')).length })),
     );

@@ -29,12 +29,12 @@ export class SourceLines {
   readonly #frames = new Map<string, Frame>();
   readonly #files = new Map<string, readonly string[]>();
 
-  /** `whereOf` returns `file:line` of the first frame of an error that belongs to the program or its packages. */
+  /** `locateError` returns `file:line` of the first frame of an error that belongs to the program or its packages. */
   constructor(whereOf: (error: Error) => string | null) {
     this.#whereOf = whereOf;
   }
 
-  /** Inspects the current stack, including async frames. `callers` are appended below it. */
+  /** Inspects the current stack, including async frames. `callers` are appended as the outermost frames. */
   here(callers: readonly SourceLine[]): StackInfo {
     const { stackTraceLimit } = Error;
     const prepare = Object.getOwnPropertyDescriptor(Error, 'prepareStackTrace');
@@ -58,9 +58,9 @@ export class SourceLines {
   }
 
   /**
-   * Returns the source lines of an SQL statement, given the lines in `sent` that put it on the wire. A pool sends a
-   * queued statement from whichever call releases a connection, so a unique call that contains the statement's text
-   * takes precedence.
+   * Returns the source lines of an SQL statement. `senderLines` are the lines that put it on the wire, but a pool sends
+   * a queued statement from whichever call releases a connection. So if exactly one call in the source contains the
+   * statement's text, that call takes precedence.
    */
   locateStatement(statement: string, sent: readonly SourceLine[]): readonly SourceLine[] {
     const words = statement
@@ -111,7 +111,7 @@ export class SourceLines {
   }
 }
 
-/** Returns the first line, plus the following lines up to its closing bracket if they contain it. */
+/** Returns the lines up to the one that closes the first line's brackets, or only the first line if they stay open. */
 function extractCode(lines: readonly string[]): string {
   let open = 0;
   const last = lines.findIndex((line) => {

@@ -84,7 +84,7 @@ describe('the story of a program', () => {
 
   it('recording a story does not change the run, and other runs capture no stack traces', async () => {
     const faulty = (await tickets(2)).faults(crash(), network.any());
-    const stackSpy = vi.spyOn(SourceLines.prototype, 'here');
+    const stackSpy = vi.spyOn(SourceLines.prototype, 'captureStack');
     for (const seed of [1, 2, 3]) {
       stackSpy.mockClear();
       const plain = await play(faulty, seed);
@@ -231,7 +231,7 @@ describe('a program that exposes its state and marks coverage points', () => {
 
   it('fails if it marks too many distinct coverage points', async () => {
     const { violation } = await play(await createScenario('for (let i = 0; i < 201; i++) polder.reached("n" + i);'), 1);
-    expect(violation?.sentence).toContain('a run marks at most 200 situations');
+    expect(violation?.sentence).toContain('a run marks at most 200 coverage points');
   });
 
   it('runs in real Node', () => {

@@ -80,11 +80,12 @@ export class Tracer {
   readonly #cleanups: (() => void)[];
   /** The incarnation that is handling an event. */
   #incarnation: TracedIncarnation | null = null;
-  /** The fallback task for code that has none during the current event. */
+  /** The task to which code outside any task is attributed during the current event. */
   #fallbackTask = this.newTask();
   #actionCount = 0;
   /**
-   * Reports the timer that started the current event, if a package set it. It is called only if the program then acts.
+   * Reports the timer that started the current event, if a package set that timer. The report is deferred, and made
+   * only if the program then acts.
    */
   #reportTimer: (() => void) | null = null;
   /** The writes on each route (one direction of a connection), oldest first. Datagrams are keyed by their content. */
@@ -92,8 +93,8 @@ export class Tracer {
   /** Both routes of each PostgreSQL connection. The server reports statements, so the raw bytes are not reported. */
   readonly #postgresRoutes = new Map<string, 'to server' | 'from server'>();
   /**
-   * For each incarnation, the action that sent the last bytes it received without a report. That action becomes the
-   * cause of the incarnation's next action.
+   * For each incarnation, the action that sent its most recent unreported input. That action becomes the cause of the
+   * incarnation's next action.
    */
   readonly #pendingCauses = new Map<TracedIncarnation, number>();
   /** The last action of each incarnation. */
@@ -230,7 +231,7 @@ export class Tracer {
     if (callSite !== null) this.report(lines.length > 0 ? { ...callSite, lines } : callSite, { type: 'throw', data });
   }
 
-  /** Adds an action (`deed`) to the story and returns its number. Core's `ActionReport` explains the options. */
+  /** Adds an action to the story and returns its number. Core's `ActionReport` explains the options. */
   report({ incarnation, task, lines }: CallSite, deed: RawAction, { sent = -1, isFollowed = false } = {}): number {
     const reportTimer = this.#reportTimer;
     this.#reportTimer = null;

@@ -81,7 +81,7 @@ export function clusterContract(name: string, start: () => Promise<ProcessCluste
 
     it('survives the loss of every address that it was given', async () => {
       const [first] = cluster.members;
-      if (first === undefined) throw new Error('the cluster has members');
+      if (first === undefined) throw new Error('The cluster has no members.');
       await cluster.leader();
       await using store = await connect([first.address], LONG_TIMEOUT);
       await store.put('learned', '1', LONG_TIMEOUT);

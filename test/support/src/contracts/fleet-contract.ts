@@ -62,14 +62,14 @@ export function fleetContract(start: StartWorld): void {
     await schedules[1 - first];
   });
 
-  it('a schedule continues after errors, and is independent of one whose name it prefixes', async (scene) => {
+  it('a schedule continues after errors, and `report` is independent of `report/weekly`', async (scene) => {
     const store = await scene.open();
     const stop = new AbortController();
     const errors: unknown[] = [];
     const runs = { 'report/weekly': 0, report: 0 };
     const schedule = (name: keyof typeof runs) => {
       const work = (): void => {
-        if (++runs[name] < 3) throw new Error('the database is away');
+        if (++runs[name] < 3) throw new Error('the database is down');
       };
       const options = { every: '50ms', signal: stop.signal, onError: (error: unknown) => void errors.push(error) };
       return store.schedule(name, work, options);
@@ -80,10 +80,10 @@ export function fleetContract(start: StartWorld): void {
     await scene.until(() => runs.report === 5);
     stop.abort();
     await Promise.all([weekly, report]);
-    expect(errors.map(String)).toEqual(Array(4).fill('Error: the database is away'));
+    expect(errors.map(String)).toEqual(Array(4).fill('Error: the database is down'));
   });
 
-  it('a breaker opens when others see its target fail', async (scene) => {
+  it('a shared breaker opens when other processes see its target fail', async (scene) => {
     const stores = [await scene.open(), await scene.open(), await scene.open()];
     const target = 'https://pay.example/v1';
     const breakers = stores.map((store, at) =>

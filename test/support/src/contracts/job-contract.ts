@@ -29,7 +29,7 @@ export function jobContract(start: StartWorld): void {
     ).toEqual(order);
   });
 
-  it('a job with a high priority overtakes a long queue of a busy worker', async (scene) => {
+  it("a high-priority job overtakes a busy worker's long backlog", async (scene) => {
     const store = await scene.open();
     const queue = store.queue<string>('mail');
     await queue.addAll(Array.from({ length: 400 }, () => ({ value: 'x' })));

@@ -39,7 +39,7 @@ export function leadContract(start: StartWorld): void {
     await b.lead('cron', () => undefined);
   });
 
-  it('after a lost lease, the next term begins when the function has returned', async (scene) => {
+  it('after a lost lease, the next term begins only once the callback has returned', async (scene) => {
     const clock = new SkippingClock(scene.world.clock);
     const store = await scene.open({ clock });
     const terms: Held[] = [];
@@ -60,7 +60,7 @@ export function leadContract(start: StartWorld): void {
     expect(terms[1]?.token).toBeGreaterThan(terms[0]?.token ?? 0);
   });
 
-  it('closing the store ends the term, and waits for the function', async (scene) => {
+  it('closing the store ends the term, and waits for the callback', async (scene) => {
     const [a, b] = [await scene.open(), await scene.open()];
     let [hasBegun, hasEnded] = [false, false];
     const leading = a.lead('cron', async ({ signal }) => {

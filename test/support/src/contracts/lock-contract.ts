@@ -55,7 +55,7 @@ export function lockContract(start: StartWorld): void {
     });
   });
 
-  it('`timeout: 0` tries once, and a wait that ended leaves the queue', async (scene) => {
+  it('`timeout: 0` tries once, and a waiter that gives up leaves the queue', async (scene) => {
     const store = await scene.open();
     const held = await store.lock('index', { timeout: 0 });
     await expect(store.lock('index', { timeout: 0 })).rejects.toMatchObject({ code: 'Timeout' });
@@ -69,7 +69,7 @@ export function lockContract(start: StartWorld): void {
     await store.lock('index', { timeout: 0 });
   });
 
-  it('a waiter whose lease was revoked joins again, at the end', async (scene) => {
+  it('a waiter whose lease was revoked rejoins at the back of the queue', async (scene) => {
     const [a, b] = [await scene.open(), await scene.open()];
     const first = await a.lock('index', { ttl: '1m' });
     const second = await enqueueWaiter(scene, b, 'index', { ttl: '6s' });
@@ -153,7 +153,7 @@ export function lockContract(start: StartWorld): void {
     });
   });
 
-  it('closing the store aborts the signal, and lets the lock end properly', async (scene) => {
+  it('closing the store aborts the signal, and still lets the holder release the lock', async (scene) => {
     const [a, b] = [await scene.open(), await scene.open()];
     const held = await a.lock('index', { ttl: '1m' });
     held.signal.addEventListener('abort', () => void held.release());

@@ -36,7 +36,7 @@ export function loginContract(name: string, start: () => Promise<ProxiedServer>)
       }
     });
 
-    it('gives the permissions of the user', async () => {
+    it("enforces the user's permissions", async () => {
       await using store = await openStore({ user: ANN });
       expect(await failureOf(store.put('b', '1'))).toMatchObject({ code: 'PermissionDenied', outcome: 'notApplied' });
       expect((await failureOf(store.watch('b')[Symbol.asyncIterator]().next())).code).toBe('PermissionDenied');

@@ -125,7 +125,7 @@ function lookUpContract(it: Test, rules: JobOptions): void {
     expect(await queue.get('A/1')).toBeNull();
   });
 
-  it('Q11: `get` finds generated ids, and no job that is cancelled, done or in another queue', async (scene) => {
+  it('Q11: `get` finds generated ids, but not jobs that are cancelled, done or in another queue', async (scene) => {
     const store = await scene.open();
     const queue = store.queue('mail');
     const [first, second] = [await queue.add(1, rules), await queue.add(2, rules)];
@@ -144,7 +144,7 @@ function lookUpContract(it: Test, rules: JobOptions): void {
 }
 
 function bulkContract(it: Test, rules: JobOptions): void {
-  it('`retryAll` requeues each failed job once, with its rules, and `discardAll` frees the ids', async (scene) => {
+  it('`retryAll` requeues each failed job once, with its options, and `discardAll` frees the ids', async (scene) => {
     const store = await scene.open();
     const queue = store.queue('mail');
     const ids = ['A', 'B/2', 'Ç'];
@@ -199,7 +199,7 @@ function largeBulkContract(it: Test): void {
     expect(await a.queue('mail/failed').failed()).toMatchObject([{ id: 'other' }]);
   });
 
-  it('`retryAll` requeues jobs that are too large for one request together', async (scene) => {
+  it('`retryAll` requeues jobs whose combined size exceeds the request limit', async (scene) => {
     const store = await scene.open();
     const queue = store.queue('mail');
     for (let at = 0; at < 8; at++) await queue.add('x'.repeat(600_000));
@@ -207,7 +207,7 @@ function largeBulkContract(it: Test): void {
     expect([await queue.retryAll(), (await queue.status()).waiting]).toEqual([8, 8]);
   });
 
-  it('`retryAll` ends although a worker fails its jobs again meanwhile', async (scene) => {
+  it('`retryAll` terminates even if a worker keeps failing the requeued jobs', async (scene) => {
     const store = await scene.open();
     await addFailedJobs(
       scene,
@@ -249,7 +249,7 @@ function replaceContract(it: Test, rules: JobOptions): void {
     expect(await drain(scene, store)).toEqual([5]);
   });
 
-  it('Q1: `replace` of a running job adds another, which later calls replace', async (scene) => {
+  it('Q1: replacing a running job adds a new job, and later calls replace the new job', async (scene) => {
     const store = await scene.open();
     const queue = store.queue('mail');
     const options = { ...rules, id: 'A', replace: true };
@@ -264,7 +264,7 @@ function replaceContract(it: Test, rules: JobOptions): void {
     expect(seen).toEqual([1, true, false, 3]);
   });
 
-  it('concurrent calls of `replace` leave one job, also if responses are lost', async (scene) => {
+  it('concurrent `replace` calls leave one job, even if responses are lost', async (scene) => {
     let writes = 0;
     const [a, b] = [
       await scene.open(),
@@ -280,7 +280,7 @@ function replaceContract(it: Test, rules: JobOptions): void {
 }
 
 function postponeContract(it: Test, rules: JobOptions): void {
-  it('Q3: a postponed job waits for its time, and uses up no attempt', async (scene) => {
+  it('Q3: a postponed job waits until it is due, and does not use up an attempt', async (scene) => {
     const store = await scene.open();
     const queue = store.queue('mail');
     await queue.add(1, { ...rules, id: 'A' });
@@ -359,7 +359,7 @@ function cancelContract(it: Test, rules: JobOptions): void {
     expect([commits, await queue.failed(), await isEmpty(store)]).toEqual([[false, false, false], [], true]);
   });
 
-  it('`cancel` with `running` also removes a waiting job, but no failed one', async (scene) => {
+  it('`cancel` with `running` also removes a waiting job, but not a failed job', async (scene) => {
     const store = await scene.open();
     const queue = store.queue('mail');
     await addFailedJobs(scene, store, ['failed'], rules);
@@ -379,7 +379,7 @@ function rateLimitContract(it: Test, rules: JobOptions): void {
       starts++;
       if (attempt === 1) throw new Error('no');
     };
-    // The second round has new workers, which must respect the starts of the first.
+    // The second round has new workers. Attempts started in the first round must still count against the limit.
     for (let round = 0; round < 2; round++) {
       const stop = new AbortController();
       const options = { concurrency: 4, retry: () => 0, signal: stop.signal };

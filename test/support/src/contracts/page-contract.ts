@@ -218,7 +218,7 @@ function sizeContract(start: StartWorld, serve: Serve): void {
   const test = createTestFunction(start);
   const JOBS = 2_000;
 
-  test('reads only the front of a long queue, and counts it once for the list of queues', async (scene) => {
+  test('reads only the front of a long queue, and counts its jobs only once for the overview', async (scene) => {
     const store = await scene.open();
     // Add in batches: if all jobs were added concurrently, the last ones would time out on a busy machine.
     for (let first = 0; first < JOBS; first += 100) {
@@ -255,7 +255,7 @@ function sizeContract(start: StartWorld, serve: Serve): void {
 
 function metricsContract(start: StartWorld): void {
   createTestFunction(start)(
-    'gives the counts as Prometheus text, in which only ready jobs have an age',
+    'exports the counts as Prometheus text, and only ready jobs have an age',
     async (scene) => {
       const clock = new SkippingClock(scene.world.clock);
       clock.skip(-3_600_000);

@@ -42,7 +42,7 @@ export async function isEmpty(store: Pick<Store, 'range'>): Promise<boolean> {
 export function queueContract(start: StartWorld): void {
   const it = createTestFunction(start);
 
-  it('each job is done by one of the workers', async (scene) => {
+  it('each job is processed by exactly one worker', async (scene) => {
     const stores = [await scene.open(), await scene.open(), await scene.open()];
     const queue = stores[0]?.queue<number>('mail');
     for (let i = 0; i < 20; i++) await queue?.add(i);
@@ -52,7 +52,7 @@ export function queueContract(start: StartWorld): void {
     expect(done.toSorted((x, y) => Number(x) - Number(y))).toEqual(Array.from({ length: 20 }, (_, i) => i));
   });
 
-  it('an id is added once, even after its job is finished', async (scene) => {
+  it('a job id is deduplicated even after its job has finished', async (scene) => {
     const store = await scene.open();
     const queue = store.queue<string>('mail');
     expect(await queue.add('x', { id: 'A/17' })).toEqual({ id: 'A/17', isNew: true });
@@ -98,7 +98,7 @@ export function queueContract(start: StartWorld): void {
     expect(await queue.failed()).toEqual([]);
   });
 
-  it('the signal of a worker that loses its lease is aborted, and what the worker returns is ignored', async (scene) => {
+  it("when a worker loses its lease, its job's signal is aborted and its result is ignored", async (scene) => {
     const clock = new SkippingClock(scene.world.clock);
     const [blocked, other] = [await scene.open({ clock }), await scene.open()];
     await other.queue('mail').add('x', { id: '1' });
@@ -133,7 +133,7 @@ export function queueContract(start: StartWorld): void {
     expect(await other.queue('mail').failed()).toEqual([]);
   });
 
-  it('`held` and `done` complete a job together with the writes of the program', async (scene) => {
+  it("`held` and `done` complete a job atomically with the application's writes", async (scene) => {
     const store = await scene.open();
     await store.queue('mail').add('x');
     const perform = async ({ held, done, signal }: Job<unknown>) => {
@@ -172,7 +172,7 @@ export function queueContract(start: StartWorld): void {
     expect(await queue.failed()).toEqual([]);
   });
 
-  it('a transaction adds an id once, also when others add it meanwhile', async (scene) => {
+  it('a transaction deduplicates ids, even if another caller adds the same id concurrently', async (scene) => {
     const store = await scene.open();
     const queue = store.queue<string>('mail');
     const addAll = (...ids: readonly string[]) =>
@@ -195,7 +195,7 @@ export function queueContract(start: StartWorld): void {
   });
 
   for (const once of [false, true]) {
-    it(`a transaction${once ? ' with `once`' : ''} can add ids after somebody has revoked the lease of earlier ones`, async (scene) => {
+    it(`a transaction${once ? ' with `once`' : ''} can add ids after the lease of earlier ids was revoked`, async (scene) => {
       const store = await scene.open();
       const queue = store.queue<string>('mail');
       const add = (id: string) => store.transact((t) => queue.add('x', { id, transaction: t }), { once });
@@ -251,7 +251,7 @@ export function queueContract(start: StartWorld): void {
     expect(maxRunning).toBeGreaterThan(2);
   });
 
-  it('jobs queued behind their key can be listed, cancelled and rescheduled, and retried ones go last', async (scene) => {
+  it('jobs waiting in a group can be listed, cancelled and rescheduled, and retried jobs go last', async (scene) => {
     const store = await scene.open();
     const queue = store.queue<string>('mail');
     for (const id of ['1', '2', '3', '4', '5']) await queue.add('x', { id, key: 'ann' });
@@ -354,7 +354,7 @@ export function queueContract(start: StartWorld): void {
     expect(await queue.status()).toEqual({ waiting: 0, running: 0, isPaused: false });
   });
 
-  it('a job is found by its id among many, also after a failure', async (scene) => {
+  it('a job is found by id in a long queue, even after a failed attempt', async (scene) => {
     const store = await scene.open();
     const queue = store.queue<string>('mail');
     await queue.add('x', { id: 'A' });
@@ -386,7 +386,7 @@ export function queueContract(start: StartWorld): void {
     expect(await queue.running()).toEqual([]);
   });
 
-  it('while a queue is paused, no job begins in any process, and running ones end', async (scene) => {
+  it('while a queue is paused, no process starts a job, but running jobs finish', async (scene) => {
     const [a, b] = [await scene.open(), await scene.open()];
     const queue = a.queue<string>('mail');
     const started: string[] = [];

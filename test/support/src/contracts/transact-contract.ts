@@ -27,7 +27,7 @@ function withUnknownOutcomes(scene: ContractContext, store: BasicStore): BasicSt
       if (roll > 0.9) {
         void clock.sleep(clock.random() * 50).then(() => store.txn(...input).catch(() => undefined));
       }
-      throw new ClientError('Unknown', 'unknown', 'The answer was lost, as the test asked.');
+      throw new ClientError('Unknown', 'unknown', 'The test dropped the response.');
     },
   };
 }
@@ -224,7 +224,7 @@ export function transactContract(start: StartWorld): void {
         const answer = await store.txn(...input);
         if (stop.signal.aborted) return answer;
         stop.abort();
-        throw new ClientError('Aborted', 'unknown', 'The call was aborted, as the test asked.');
+        throw new ClientError('Aborted', 'unknown', 'The test aborted the call.');
       },
     });
     const store = await scene.open({ wrapStore });
@@ -247,7 +247,7 @@ export function transactContract(start: StartWorld): void {
         isLost = false;
         const { entries } = await store.range({ prefix: 'polder/once/' });
         await scene.world.revoke(entries[0]?.lease ?? 0n);
-        throw new ClientError('Unknown', 'unknown', 'The answer was lost, as the test asked.');
+        throw new ClientError('Unknown', 'unknown', 'The test dropped the response.');
       },
     });
     const store = await scene.open({ wrapStore });

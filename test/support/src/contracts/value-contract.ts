@@ -2,7 +2,7 @@ import { expect } from 'vitest';
 import { createTestFunction, type StartWorld, withLostResponses } from './world.ts';
 
 function parseLimit(json: unknown): number {
-  if (typeof json !== 'number') throw new Error(`${JSON.stringify(json)} is no number`);
+  if (typeof json !== 'number') throw new Error(`${JSON.stringify(json)} is not a number`);
   return json;
 }
 
@@ -31,23 +31,23 @@ export function valueContract(start: StartWorld): void {
     await store.put('limit', '2');
     // Intermediate values may be skipped, so wait before writing the next one.
     await scene.until(() => limit.value === 2);
-    expect(errors, 'however often it is read').toHaveLength(1);
+    expect(errors, 'an invalid value is reported only once').toHaveLength(1);
     await store.put('limit', 'not JSON');
     await scene.until(() => errors.length === 2);
     expect(limit.value).toBe(2);
-    expect(errors[0]).toBe('"none" is no number');
+    expect(errors[0]).toBe('"none" is not a number');
     await expect(limit.update((current) => current + 1)).rejects.toMatchObject({
       code: 'Conflict',
       outcome: 'notApplied',
     });
-    expect((await store.get('limit')).entry?.text, 'a newer program may understand it').toBe('not JSON');
+    expect((await store.get('limit')).entry?.text, 'the invalid value is kept, because a newer program may understand it').toBe('not JSON');
     await store.put('limit', '2');
     expect(await limit.update((current) => current + 1)).toBe(3);
-    await expect(limit.update(() => 'many' as never)).rejects.toThrow('"many" is no number');
+    await expect(limit.update(() => 'many' as never)).rejects.toThrow('"many" is not a number');
     expect((await store.get('limit')).entry?.text).toBe('3');
   });
 
-  it('a loop sees the newest value, also after a compaction', async (scene) => {
+  it('iteration yields the newest value, even after a compaction', async (scene) => {
     const [a, b] = [await scene.open(), await scene.open()];
     const limit = await a.value('limit', { parse: parseLimit, initial: 0 });
     await b.put('limit', '1');

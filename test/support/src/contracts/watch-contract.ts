@@ -24,7 +24,7 @@ export function watchContract(name: string, start: () => Promise<ProxiedServer>,
       await server.close();
     });
 
-    it('reports every change after its call, even if its loop starts later', async () => {
+    it('reports every change since the `watch` call, even if iteration starts later', async () => {
       const changes = store.watch({ prefix: 'early/' });
       await store.put('early/a', '1', LONG_TIMEOUT);
       await store.put('early/a', '2', LONG_TIMEOUT);

@@ -47,7 +47,7 @@ export class ContractContext {
       if (await isTrue()) return;
       await this.world.clock.sleep(10);
     }
-    throw new Error(`not within a minute: ${isTrue.toString()}`);
+    throw new Error(`The condition did not hold within a minute: ${isTrue.toString()}`);
   }
 
   async close(): Promise<void> {
@@ -114,7 +114,7 @@ export class SkippingClock implements Clock {
 export function withLostResponses(store: BasicStore, shouldDrop: () => boolean): BasicStore {
   const maybeLoseResponse = async <T>(response: Promise<T>): Promise<T> => {
     const value = await response;
-    if (shouldDrop()) throw new ClientError('Unknown', 'unknown', 'The answer was lost, as the test asked.');
+    if (shouldDrop()) throw new ClientError('Unknown', 'unknown', 'The test dropped the response.');
     return value;
   };
   return {

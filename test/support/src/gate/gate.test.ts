@@ -82,7 +82,7 @@ test('an unhandled error is never retried, because it may belong to another file
   });
 });
 
-test('a listed skip passes, and the summary has its reason', async () => {
+test('an allowed skip does not fail the run, and the summary gives its reason', async () => {
   const allowedSkips = { 'a.test.js': 'No package has the program.' };
   expect(await startGate({ a: `test.skipIf(true)('absent', () => {}); ${PASSES}` }, { allowedSkips }).ended).toEqual({
     code: 0,
@@ -112,7 +112,7 @@ test('any other skipped, unfinished or failing test fails the run', async () => 
   expect(new Set(failedFiles)).toEqual(new Set(Object.keys(files)));
 });
 
-test('a command that runs no test fails, such as one whose build broke', async () => {
+test('the run fails if its command runs no test, as after a broken build', async () => {
   const { code, summary } = await startGate({}, { command: [process.execPath, '-e', '0', '--'] }).ended;
   expect([code, summary]).toEqual([1, [expect.stringContaining('No test ran.'), 'counts 0 1']]);
 });
@@ -129,7 +129,7 @@ test('a retry does not mask a crash of the command', async () => {
   expect([code, summary]).toEqual([1, expect.arrayContaining([expect.stringContaining('It ended with 134')])]);
 });
 
-test('the list of skips stays short', async () => {
+test('the run fails if the list of allowed skips is too long', async () => {
   const allowedSkips = Object.fromEntries([1, 2, 3, 4, 5, 6].map((name) => [`${name}.test.js`, 'A reason.']));
   const { code, summary } = await startGate({ a: PASSES }, { allowedSkips }).ended;
   expect([code, summary]).toEqual([1, [expect.stringContaining('more than 5 files'), 'counts 1 1']]);

@@ -67,7 +67,7 @@ async function retryFailedFiles(results: readonly FileResult[]): Promise<FileRes
 }
 
 if (Object.keys(reasonsByFile).length > MAX_ALLOWED_SKIPS)
-  runFailures.push(`${ALLOWED_SKIPS}: It names more than ${MAX_ALLOWED_SKIPS} files. Make the others run.`);
+  runFailures.push(`${ALLOWED_SKIPS}: It names more than ${MAX_ALLOWED_SKIPS} files. Enable some of the skipped tests.`);
 
 const results = await retryFailedFiles(await runVitest(command));
 const failures = [

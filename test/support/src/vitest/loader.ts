@@ -7,7 +7,7 @@ import { createRequire, registerHooks } from 'node:module';
 import { fileURLToPath } from 'node:url';
 import { sourceOf } from './sources.ts';
 
-/** Node strips types, but does not compile the lab's JSX. Few tests need the compiler, so it is loaded late. */
+/** Node strips types, but does not compile the lab's JSX. Few tests need the compiler, so it is loaded lazily. */
 function compileJsx(path: string): string {
   const { transformSync }: typeof import('rolldown/utils') = createRequire(import.meta.url)('rolldown/utils');
   const options = { jsx: { importSource: 'preact' }, sourcemap: true, tsconfig: false };

@@ -18,18 +18,18 @@ import { loadToolchain } from './toolchain.ts';
 /** How a program's files are loaded. */
 export interface LoadOptions {
   /**
-   * The working directory, whose files each member finds on its disk. Default: the folder of the program's
+   * The working directory. Its files appear on each member's simulated disk. Default: the folder of the program's
    * package.json.
    */
   readonly cwd?: string | URL;
   /**
-   * Files that the program gets instead of modules, such as `{ sharp: 'fake-sharp.js' }`. A key is the specifier of a
-   * package, a built-in module, or the path of a file, which starts with `.` or `/`.
+   * Maps modules to replacement files, such as `{ sharp: 'fake-sharp.js' }`. A key is a package specifier, the name of
+   * a built-in module, or a file path that starts with `.` or `/`.
    */
   readonly replace?: Readonly<Record<string, string | URL>>;
   /** Modules that run in order before the program, as with `node --import`. */
   readonly preload?: readonly (string | URL)[];
-  /** @deprecated A program can start any file as a process or thread. */
+  /** @deprecated No longer needed: a program can start any file as a process or thread. */
   readonly starts?: readonly (string | URL)[];
 }
 

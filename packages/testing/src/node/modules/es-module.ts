@@ -170,7 +170,7 @@ export class EsModule implements Importable {
     try {
       listener(this.#read(index));
     } catch {
-      // The variable is in its temporal dead zone. Its declaration will report it.
+      // The variable is in its temporal dead zone. It is published when its declaration runs.
     }
   }
 

@@ -4,8 +4,8 @@ const READ_ONLY_IMPORTERS =
   /[\\/]node_modules[\\/](?:accepts|compressible|express|form-data|mime-db|mime-types|send|type-is)[\\/](?!node_modules)/;
 
 /**
- * Shares the MIME type table between runs, as long as no module could modify it. It takes longer to load than the rest
- * of Express.
+ * Shares the MIME type table between runs, provided that no module could modify it. The table takes longer to load than
+ * the rest of Express.
  */
 export class MimeTable {
   /** The cached exports, by importer and specifier, or null if the program could modify them. */

@@ -36,10 +36,7 @@ export class Resolver {
     return findAddonStub(importer, specifier) !== null || this.#findReplacement(specifier, importer) !== null;
   }
 
-  /**
-   * Looks up a replacement. A replacement file that imports the module it replaces gets the original, so that it can
-   * wrap it.
-   */
+  /** Looks up a replacement. The replacement file itself gets the original module, so that it can act as a wrapper. */
   #findReplacement(key: string, importer: string): Target | null {
     const replacement = this.#replacements.get(key) ?? null;
     return replacement === importer ? null : replacement;

@@ -48,9 +48,9 @@ export interface ConnectionAddress {
 type Unacknowledged = Pick<Segment, 'kind' | 'sequence' | 'payload'>;
 
 /**
- * One end of a simulated TCP connection (RFC 9293). The network loses, duplicates and reorders frames, so it numbers
- * its segments, retransmits them until they are ACKed, and reassembles received ones in order. Flow control by the
- * receive window gives writers backpressure. Unlike in TCP, sequence numbers count segments, not bytes.
+ * One end of a simulated TCP connection (RFC 9293). The network loses, duplicates and reorders frames, so the
+ * connection numbers its segments, retransmits them until they are ACKed, and reassembles received segments in order.
+ * The receive window applies backpressure to writers. Unlike in TCP, sequence numbers count segments, not bytes.
  */
 export class Connection {
   readonly id: number;

@@ -17,7 +17,7 @@ export interface Handle {
    * code.
    */
   release(): void;
-  /** Frees native resources. Called after the member's last event, whereas `release` may be called during one. */
+  /** Frees native resources. Called after the member's last event, whereas `release` may be called mid-event. */
   free?(): void;
 }
 

@@ -14,7 +14,7 @@ const DATAGRAM_BYTES_MAX = 65_507;
 const UNSUPPORTED = {
   fd: 'simulated sockets have no file descriptors',
   ipv6Only: 'members reach each other only by IPv4',
-  lookup: 'datagrams use the names of the members',
+  lookup: 'datagram sockets always use the simulated DNS',
   receiveBlockList: 'the simulated network blocks no addresses',
   sendBlockList: 'the simulated network blocks no addresses',
 };
@@ -117,11 +117,11 @@ class Socket extends EventEmitter {
     return address;
   }
 
-  /** Runs `act` once the socket is bound. Binds it to a free port if the program has not bound it. */
+  /** Runs `action` once the socket is bound. An unbound socket is first bound to a free port. */
   #whenBound(act: () => void): void {
     this.#requireRunning();
     if (this.#state === 'unbound') this.bind({ port: 0, exclusive: true });
-    // `bind` takes one tick as well, so it completes first. Skip `act` if the socket has been closed by then.
+    // `bind` also takes one tick, so it completes first. Skip `action` if the socket has been closed by then.
     process.nextTick(() => this.#receiver !== null && act());
   }
 
@@ -208,7 +208,7 @@ class Socket extends EventEmitter {
 
   addMembership(address: string): void {
     this.#requireRunning();
-    if (address.includes(':')) throw new NotSimulated('A multicast group of IPv6', UNSUPPORTED.ipv6Only);
+    if (address.includes(':')) throw new NotSimulated('An IPv6 multicast group', UNSUPPORTED.ipv6Only);
     if (!isMulticast(address)) throw systemError('addMembership', 'EINVAL');
     this.#joined.add(address);
   }
@@ -218,7 +218,7 @@ class Socket extends EventEmitter {
   }
 
   addSourceSpecificMembership(): never {
-    throw new NotSimulated('addSourceSpecificMembership', 'a group hears all of its senders');
+    throw new NotSimulated('addSourceSpecificMembership', 'simulated multicast does not filter by source');
   }
 
   setMulticastLoopback(isEnabled: boolean): boolean {

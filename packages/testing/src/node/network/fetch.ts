@@ -19,7 +19,7 @@ const IDLE_TIMEOUT_MS = 300_000;
 const AGENT = { keepAlive: true, keepAliveMsecs: 60_000, scheduling: 'lifo', timeout: 4_000 } as const;
 
 const UNSUPPORTED = {
-  dispatcher: "it would use undici's connections; call undici's own `fetch` with it",
+  dispatcher: "it would use undici's connections; pass the dispatcher to undici's own `fetch` instead",
   integrity: 'the simulated `fetch` checks no hashes',
 };
 
@@ -76,8 +76,8 @@ export function createFetch(context: Context): typeof fetch {
     } catch (error) {
       if (signal?.aborted) throw signal.reason;
       if (error instanceof NotSimulated) throw error;
-      // Clients treat ECONNREFUSED as a definite failure. Hide it after a redirect, when the operation may have taken
-      // effect.
+      // Clients treat ECONNREFUSED as a definite failure. After a redirect the operation may already have taken effect,
+      // so hide the error code.
       const cause =
         context.isClient && redirects > 0 ? new Error('after a redirect', { cause: error }) : toUndiciCause(error);
       throw new TypeError('fetch failed', { cause });
@@ -189,7 +189,10 @@ function undiciError(stage: 'Connect' | 'Headers' | 'Body'): Error {
   return Object.assign(error, { name: `${stage}TimeoutError` });
 }
 
-/** Maps an orderly close by the peer to undici's code. `node:http` distinguishes it from an RST only by its message. */
+/**
+ * Maps an orderly close by the peer to undici's error code. In `node:http`, only the error message distinguishes an
+ * orderly close from an RST.
+ */
 function toUndiciCause(error: unknown): unknown {
   const { code, message } = (error ?? {}) as NodeJS.ErrnoException;
   if (code !== 'ECONNRESET' || !/^(?:socket hang up|aborted)$/.test(message)) return error;

@@ -15,7 +15,7 @@ export class HostNames {
       const name = customName?.toLowerCase() ?? `member-${index + 1}`;
       if (name === `member-${index + 1}` || (HOST_NAME.test(name) && !RESERVED.test(name))) return name;
       const advice = 'use a name such as "redis" or "api.example.com", without a scheme or port';
-      throw new PolderError('InvalidHostName', `${JSON.stringify(customName)} cannot be the name of a host: ${advice}`);
+      throw new PolderError('InvalidHostName', `${JSON.stringify(customName)} is not a valid host name: ${advice}`);
     });
   }
 

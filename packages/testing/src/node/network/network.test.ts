@@ -77,7 +77,7 @@ describe('a connection', () => {
     expect(lines).toEqual(['2: ECONNRESET']);
   });
 
-  it('ends without an error when its peer closes it, and closes even if nothing reads from it', async () => {
+  it('ends cleanly when the peer closes, even if it is never read', async () => {
     const { lines, report } = await runProgram(`
       import { connect, createServer } from 'node:net';
       createServer((socket) => socket.resume().on('close', () => console.log('closed by the client'))).listen(7);

@@ -33,7 +33,7 @@ export interface Receiver extends Binding {
 /** The network stack of a member's kernel: connections and ports. All processes of the member share it. */
 export class Network {
   readonly names: HostNames;
-  /** The address under which other members reach this one. */
+  /** This member's address, as seen by other members. */
   readonly address: string;
   /** Whether a process has loaded `node:http2`. */
   hasHttp2 = false;
@@ -80,8 +80,8 @@ export class Network {
   }
 
   /**
-   * Registers a listener and returns it with its actual port, which is a free one if it requested 0. Throws as `listen`
-   * does.
+   * Registers a listener and returns it with its actual port. Port 0 selects a free port. Throws the same errors as the
+   * `listen` system call.
    */
   listen(wanted: Listener): Listener {
     return this.#bind('listen', this.#listeners, wanted);
@@ -97,7 +97,7 @@ export class Network {
     else this.#receivers.delete(binding);
   }
 
-  /** Throws the error of `connect` if no member has the address. */
+  /** Opens a connection. Throws the same error as the `connect` system call if no member has the address. */
   connect(wanted: Endpoint, localPort = 0): Connection {
     const remote = { address: normalizeDestination(wanted.address), port: wanted.port };
     const isPath = remote.port === NO_PORT;

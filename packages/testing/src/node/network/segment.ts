@@ -51,7 +51,7 @@ export function decodeSegment(frame: Uint8Array): Segment {
   };
 }
 
-/** Returns the first line of a segment if it is text, such as that of an HTTP request. */
+/** Returns the first line of a text payload, such as an HTTP request line, or null for any other payload. */
 export function getFirstLine(frame: Uint8Array): string | null {
   const { kind, payload } = decodeSegment(frame);
   if (kind === 'open') return null;

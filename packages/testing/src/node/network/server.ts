@@ -1,6 +1,6 @@
 /**
- * Servers are Node's own objects. Only `listen` is replaced: it gives the server a simulated handle, on which Node's
- * `close`, `address`, `ref` and `getConnections` work.
+ * Simulated servers are real Node servers. Only `listen` is replaced: it installs a simulated handle, so that Node's
+ * `close`, `address`, `ref` and `getConnections` work unchanged.
  */
 import * as net from 'node:net';
 import { nodeError } from '../errors.ts';

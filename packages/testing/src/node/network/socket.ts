@@ -187,7 +187,7 @@ export class Socket extends Duplex {
     this.#cancelAttempt = this.#context.host.setTimer(afterUs, () => this.#dispatch(act));
   }
 
-  /** Uses a connection that is open, such as one that a server has accepted. */
+  /** Attaches this socket to an open connection, such as one that a server has accepted. */
   use(connection: Connection): void {
     this.#open();
     this.#listenTo(connection, (error) => this.destroy(error));

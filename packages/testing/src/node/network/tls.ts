@@ -65,7 +65,7 @@ export class TLSSocket extends Socket {
   constructor(context: Context, inner: unknown, options: TlsOptions = {}) {
     checkOptions(options);
     if (inner && !(inner instanceof Socket))
-      throw new NotSimulated('TLS over a stream', 'it needs a socket of `node:net`');
+      throw new NotSimulated('TLS over a stream', 'it needs a `node:net` socket');
     super(context, inner instanceof Socket ? { ...options, allowHalfOpen: inner.allowHalfOpen } : options);
     this.#options = options;
     if (!(inner instanceof Socket)) {

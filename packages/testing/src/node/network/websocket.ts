@@ -1,4 +1,4 @@
-/** The global `WebSocket`: a client of RFC 6455 on simulated connections. It offers no extensions. */
+/** The global `WebSocket`: an RFC 6455 client on simulated connections. It supports no extensions. */
 import { createHash } from 'node:crypto';
 import * as http from 'node:http';
 import type { Duplex } from 'node:stream';

@@ -10,10 +10,10 @@ import { type Exports, NotSimulated, withStubs } from '../not-simulated.ts';
 import type { Code, Exit, RunningProcess } from './machine.ts';
 
 const STOP_SIGNALS = ['SIGSTOP', 'SIGTSTP', 'SIGTTIN', 'SIGTTOU'];
-const NO_PIPES = 'simulated processes have no pipes; they print where their parent does';
+const NO_PIPES = 'simulated processes have no pipes; they share the output of their parent';
 
 const UNSUPPORTED = {
-  detached: 'all processes of a member end with its first one',
+  detached: 'all processes of a member end when its main process does',
   execPath: 'only Node runs in the simulator',
   gid: 'simulated processes have no groups',
   silent: NO_PIPES,
@@ -46,7 +46,7 @@ export function createChildEnv(parent: RunningProcess, given?: object): Record<s
 }
 
 export function rejectFlags(what: string, { execArgv = [] }: Pick<ForkOptions, 'execArgv'>): void {
-  rejectOptions(what, { execArgv: execArgv[0] }, { execArgv: 'all simulated processes share one real Node' });
+  rejectOptions(what, { execArgv: execArgv[0] }, { execArgv: 'all simulated processes share one real Node process' });
 }
 
 /**
@@ -242,6 +242,6 @@ export function parseSignal(signal: string | number): string | null {
   const [name] = Object.entries(constants.signals).find((entry) => entry.includes(signal)) ?? [];
   if (name === undefined) throw nodeError('ERR_UNKNOWN_SIGNAL', `Unknown signal: ${signal}`, TypeError);
   if (STOP_SIGNALS.includes(name))
-    throw new NotSimulated(`The signal ${name}`, 'only the fault `pause` stops a member');
+    throw new NotSimulated(`The signal ${name}`, 'only the `pause` fault can suspend a member');
   return name;
 }

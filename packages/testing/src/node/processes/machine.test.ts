@@ -84,7 +84,7 @@ describe('in a rolling restart', () => {
     expect(await runRollingRestart('')).toEqual({ exits: false, loses: true });
   });
 
-  it('a program that a timer keeps alive is killed after the grace period', async () => {
+  it('a program kept alive by a timer is killed after the grace period', async () => {
     const lingeringCode = `setInterval(() => {}, 1000); process.on('SIGTERM', () => server.close());`;
     expect(await runRollingRestart(lingeringCode)).toEqual({ exits: false, loses: false });
   });

@@ -1,7 +1,7 @@
 /**
  * The processes and threads of one member. They share its disk, clock and ports, but each has its own modules, globals
- * and timers. Messages between them are delivered as timer events of the receiver, so every event belongs to exactly
- * one of them.
+ * and timers. A message is delivered as a timer event of its receiver, so every event belongs to exactly one process or
+ * thread.
  */
 import type { EventEmitter } from 'node:events';
 import { constants } from 'node:os';
@@ -28,7 +28,7 @@ const MAX_PROCESSES = 256;
 /** Signals that are ignored unless the process has a listener. Node reserves `SIGUSR1` for its debugger. */
 const IGNORED_SIGNALS = ['SIGCHLD', 'SIGCONT', 'SIGPIPE', 'SIGURG', 'SIGUSR1', 'SIGWINCH'];
 
-/** A file that a process can run. `own` holds the program's own files: the real files that it can see. */
+/** A file that a process can run. `programFiles` holds the real files that the program can see. */
 export interface Code extends Pick<StartOptions, 'file' | 'own'> {
   readonly run: (system: System, host: Host) => void | Promise<void>;
 }
@@ -45,7 +45,7 @@ export interface Launch {
   /** Set for a child process. */
   readonly parent?: RunningProcess;
   readonly isSilent?: boolean;
-  /** Called with uncaught errors. If it is not set, they violate the `No crash` invariant. */
+  /** Called with uncaught errors. Without this callback, an uncaught error violates the `No crash` invariant. */
   readonly onError?: (error: unknown) => void;
   readonly onExit: (exit: Exit) => void;
 }
@@ -292,7 +292,7 @@ export class RunningProcess {
 
   #kill(pid: number, signal: string | number = 'SIGTERM'): true {
     const name = parseSignal(signal);
-    if (pid <= 0) throw new NotSimulated('`process.kill` of a group', 'simulated processes have no groups');
+    if (pid <= 0) throw new NotSimulated('`process.kill` on a process group', 'simulated processes have no groups');
     const target = [...this.machine.running].find((each) => each.pid === Number(pid));
     if (target === undefined) throw Object.assign(nodeError('ESRCH', 'kill ESRCH'), { errno: -3, syscall: 'kill' });
     if (name !== null && !this.hasEnded) target.signal(name);

@@ -10,7 +10,7 @@ import { createChildEnv, rejectFlags, resolveCode } from './fork.ts';
 import type { RunningProcess } from './machine.ts';
 
 const SHARE_ENV = Symbol.for('nodejs.worker_threads.SHARE_ENV');
-const NO_PIPES = 'simulated threads have no pipes; they print where their process does';
+const NO_PIPES = 'simulated threads have no pipes; they share the output of their process';
 
 const UNSUPPORTED = {
   eval: 'the simulator loads only files',
@@ -28,7 +28,7 @@ interface WorkerOptions {
   readonly workerData?: unknown;
 }
 
-/** A message in flight. Unpacking it in a thread transfers its ports to that thread. */
+/** A message in flight. Calling this function unpacks the message and transfers its ports to the receiving thread. */
 type PackedMessage = (receiver: RunningProcess) => { readonly data: unknown; readonly ports: readonly MessagePort[] };
 
 /**
@@ -208,7 +208,7 @@ class Worker extends EventEmitter {
     const handle: Handle = { keepsAlive: () => this.#isReferenced, release: () => {} };
     const workerData = packMessage(options.workerData, options.transferList);
     const [outer, inner] = createEnds();
-    /** Runs `act` in the owner, after all messages that the thread has sent are delivered. */
+    /** Runs `action` in the owner, once all of the thread's messages have been delivered. */
     const notifyOwner = (act: () => void): void =>
       owner.schedule(() => (outer.queue.some(Boolean) ? notifyOwner(act) : dispatch(act)));
     const exited = Promise.withResolvers<number>();

@@ -62,8 +62,8 @@ export class GlobalScope {
 }
 
 /**
- * Creates the `globalThis` of a process. It inherits from the real one, but writes never reach it. Globals that the
- * real process added are hidden, because singletons such as pools hold real connections.
+ * Creates the `globalThis` of a simulated process. Reads fall through to the real global object, but writes do not.
+ * Globals that the real process added are hidden, because singletons such as pools hold real connections.
  */
 function createGlobalObject(
   realm: Realm,

@@ -43,7 +43,10 @@ export function createIntrinsics(host: Host, realm: Realm, scope: () => Exports)
   };
 }
 
-/** Returns a namespace such as `Intl` with some members replaced. Assignments to it do not reach the real one. */
+/**
+ * Returns an overlay of a namespace such as `Intl`, with some members replaced. Assignments to the overlay do not
+ * affect the real namespace.
+ */
 export function createOverlay(namespace: object, overrides: Exports): object {
   return Object.assign(Object.create(namespace), overrides);
 }

@@ -146,7 +146,7 @@ it('reads the exposed state with the globals of its process', async () => {
   expect([...seen].at(-1)).toBe('["1","2"]');
 });
 
-it("shows subscribers and hooks only their own process, including Node's HTTP", async () => {
+it("confines subscribers and hooks to their own process, even for Node's HTTP events", async () => {
   const source = `
     import { createHook, AsyncResource } from 'node:async_hooks';
     import channels from 'node:diagnostics_channel';

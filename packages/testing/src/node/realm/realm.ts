@@ -4,8 +4,8 @@
  * would isolate processes too, but Node's errors, buffers and promises fail `instanceof` inside them.
  *
  * Settings and properties defined with `defineProperty` are always tracked exactly. A plain assignment to a built-in
- * object can be found only by scanning all such objects, which is too slow for every switch. So the scan runs around
- * events in which a process loads modules, and when it ends. Any change found is attributed to all processes that have
+ * object can be found only by scanning all such objects, which is too slow for every switch. So the scan runs only around
+ * events in which a process loads modules, and when a process ends. Any change found is attributed to all processes that have
  * run since the previous scan.
  */
 import buffer from 'node:buffer';
@@ -68,7 +68,7 @@ export class Realm implements Handle {
     if (next !== null) ranSinceScan.add(next);
   }
 
-  /** Call it before the top level of a module runs. */
+  /** Must be called before the top level of a module runs. */
   onLoad(): void {
     if (this.#state === 'ended') return;
     if (livingRealmCount === 0 || [...ranSinceScan].some((realm) => realm !== this)) Realm.#scan();
@@ -179,7 +179,7 @@ function register(object: object, key: PropertyKey, slot: Slot): Slot {
   return slot;
 }
 
-/** Returns or creates the slot for a property that a program changes. `before` is the real process's descriptor. */
+/** Returns or creates the slot for a property that a program changes. */
 function discover(object: object, key: PropertyKey, before: PropertyDescriptor | undefined): Slot {
   const known = properties.get(object)?.get(key);
   if (known !== undefined) return known;
@@ -214,7 +214,7 @@ export const FUNCTION_CONSTRUCTORS = [function () {}, async function () {}, func
   (sample) => sample.constructor as FunctionConstructor,
 );
 
-/** Call it once, before the first realm is created. */
+/** Starts tracking the shared built-ins. Must be called once, before the first realm is created. */
 export function watchBuiltins(): void {
   const settings: readonly (readonly [object, ...string[]])[] = [
     [Error, 'prepareStackTrace', 'stackTraceLimit'],

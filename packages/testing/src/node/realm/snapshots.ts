@@ -7,8 +7,8 @@ interface Snapshot {
   readonly writableKeys: readonly PropertyKey[];
   readonly values: readonly unknown[];
   /**
-   * The keys of accessors, which are never invoked. Only `defineProperty` can replace them, and the realm intercepts
-   * that.
+   * The keys of accessors. The scan never invokes an accessor: only `defineProperty` can replace one, and the realm
+   * intercepts that call.
    */
   readonly accessors: readonly PropertyKey[];
   readonly keyCount: number;

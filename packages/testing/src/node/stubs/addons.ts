@@ -21,7 +21,7 @@ const PACKAGE_FILE = /[\\/]node_modules[\\/]([\w-]+)[\\/](?:lib[\\/])?[\w-]+\.c?
 const addonsByProcess = new WeakMap<System, Map<string, object>>();
 
 /**
- * Returns the stub for an import of a supported package's addon, or of a helper that locates it. Otherwise returns
+ * Returns a stub if a supported package is importing its addon, or a helper that locates the addon. Otherwise returns
  * null.
  */
 export function findAddonStub(from: string, specifier: string): Stub | null {

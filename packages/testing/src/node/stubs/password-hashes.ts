@@ -20,7 +20,7 @@ const BCRYPT_MAX_PASSWORD_BYTES = 72;
 const ARGON2_TYPES = ['argon2d', 'argon2i', 'argon2id'] as const;
 const ARGON2_VERSION = 0x13;
 
-/** A cache of real hashes, keyed by a digest of their inputs. Every run requests the same few. */
+/** A cache of real hashes, keyed by a digest of their inputs. Every run requests the same few hashes. */
 const realHashes = new Map<string, Data>();
 
 export function createBcryptAddon(pool: ThreadPool, file: string): object {
@@ -70,7 +70,7 @@ function loadRealBcrypt(file: string): { hashSync(data: Data, salt: string): str
     return createRequire(file)(file);
   } catch {
     const remedy = 'Run `npm rebuild bcrypt`, or create the user in the simulator';
-    throw new NotSimulated('A bcrypt hash from outside of the simulator', 'the real addon does not load', remedy);
+    throw new NotSimulated('A bcrypt hash from outside the simulator', 'the real addon does not load', remedy);
   }
 }
 
@@ -129,8 +129,8 @@ function argon2({ password, salt, secret, data, hashLength, m, t, p, type, versi
   if (salt.toString('latin1').startsWith(MARKER)) return digest;
   const algorithm = ARGON2_TYPES[type];
   if (algorithm === undefined || version !== ARGON2_VERSION || !('argon2Sync' in crypto)) {
-    const reason = 'that needs version 19 of Argon2, and Node 24.7 or later';
-    throw new NotSimulated('An Argon2 hash from outside of the simulator', reason, 'Create the user in the simulator');
+    const reason = 'computing it requires Argon2 version 19 and Node 24.7 or later';
+    throw new NotSimulated('An Argon2 hash from outside the simulator', reason, 'Create the user in the simulator');
   }
   const costs = { memory: m, passes: t, parallelism: p, tagLength: hashLength };
   const compute = (): Buffer =>

@@ -20,7 +20,7 @@ function createNockStub(): unknown {
     );
   };
   const noop = (): void => {};
-  // These are no-ops, because a test file's hooks may call them for the sake of its other tests.
+  // These are no-ops, because hooks that a simulated test shares with ordinary tests may call them.
   return Object.assign(nock, {
     activate: noop,
     cleanAll: noop,

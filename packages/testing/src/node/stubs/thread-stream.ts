@@ -1,6 +1,6 @@
 /**
- * A stub for the thread-stream package, which runs pino's transports in a worker thread and waits for it with
- * `Atomics.wait`. The stub runs a transport in the logging thread instead.
+ * A stub for the thread-stream package, which runs pino's transports in a worker thread and blocks on that thread with
+ * `Atomics.wait`. The stub runs each transport in the caller's thread instead.
  */
 import { EventEmitter } from 'node:events';
 import type { Writable } from 'node:stream';

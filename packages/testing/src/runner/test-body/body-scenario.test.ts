@@ -32,7 +32,7 @@ describe('a body under Vitest', () => {
   beforeEach(() => void calls.push('hook'));
 
   test(
-    'has virtual time, a new disk, its own copy of the file, and the matchers and mock functions of Vitest',
+    "has virtual time, a fresh disk, its own copy of the file, and Vitest's matchers and mocks",
     simulate(
       async () => {
         expect.assertions(8);
@@ -68,7 +68,7 @@ test('a failed assertion is the violation, with its line, the story and the seed
 
 test.each([
   [
-    'a listener for uncaught errors',
+    'a failed assertion and a listener for uncaught errors',
     `process.on('unhandledRejection', () => {}).on('uncaughtException', () => {}); assert.fail('lost')`,
     /lost/,
   ],
@@ -82,10 +82,10 @@ test.each([
     `process.on('uncaughtException', () => {}); setTimeout(() => assert.fail('hidden'))`,
     /hidden/,
   ],
-  ['work that ends after it', `readFile(import.meta.filename).then(() => assert.fail('late'))`, /late/],
+  ['failing work that outlives the body', `readFile(import.meta.filename).then(() => assert.fail('late'))`, /late/],
   ['an exit without an error', 'process.exit(0)', /^RuleBroken/],
   ['a rejection that nobody awaits', `Promise.reject(new Error('floating'))`, /floating/],
-])('a body fails despite or because of %s', async (_, body, expected) => {
+])('a body fails with %s', async (_, body, expected) => {
   expect(await simulateTestFile(`test('it', simulate(async () => { ${body} }));`)).toMatch(expected);
 });
 
@@ -106,7 +106,7 @@ test.each([
   expect(await simulateTestFile(source)).toMatch(new RegExp(`^InvalidOptions: .* declares ${problem} "it". Give`));
 });
 
-test('a host that is a program has started when the body begins', async () => {
+test('host programs finish starting before the body runs', async () => {
   const api = join(temporaryDirectory(), 'api.mjs');
   const listen = `(await import('node:http')).createServer((_, response) => response.end('up')).listen(80)`;
   await writeFile(api, `await new Promise((done) => setTimeout(done, 200)); ${listen}`);
@@ -128,7 +128,7 @@ test.each([
   expect(outcome).toMatch(/^RuleBroken: The test fails with seed 1: member 1: Error: teardown/);
 });
 
-test("Vitest's global functions are those of the simulator in a body's file, and the real ones afterwards", async () => {
+test("Vitest's globals are replaced while a body's file runs, and restored afterwards", async () => {
   const out = temporaryDirectory();
   const filepath = join(out, 'globals.test.mjs');
   const source = `import { simulate } from '@polder/testing'; describe('suite', () => test('it', simulate(() => polder.reached('it'))));`;

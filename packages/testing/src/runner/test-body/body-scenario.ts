@@ -71,7 +71,7 @@ class BodyHarness implements Harness {
   readonly #delayUs: number;
   readonly #timeoutUs: number;
   readonly #collectors = new WeakMap<object, TestCollector>();
-  /** Set during `verify`, which runs no body. Called with the number of tests that have the wanted name. */
+  /** Set during `verify`, which runs no body. Called with the number of tests whose name matches. */
   #onCollected: ((count: number) => void) | null = null;
 
   constructor(fullName: string, vitest: Exports | null, delayUs: number, timeoutUs: number) {
@@ -92,7 +92,7 @@ class BodyHarness implements Harness {
     if (count === 1) return;
     const problem = `Loading the test file in the simulator declares ${count === 0 ? 'no test' : 'several tests'} "${this.#fullName}"`;
     const remedy =
-      'Give the test a unique and constant title, pass it `simulate(body)` itself, and use no subtest or `each`';
+      'Give the test a unique and constant title, pass `simulate(body)` directly, and do not use subtests or `each`';
     throw new PolderError('InvalidOptions', `${problem}. ${remedy}.`);
   }
 

@@ -116,7 +116,7 @@ export class TestCollector {
       for (const hook of suites.flatMap(({ before }) => before)) teardowns.unshift(await callHook(hook, context));
       await body();
       for (const hook of suites.toReversed().flatMap(({ after }) => after)) await callHook(hook, context);
-      // A hook of Vitest may return its own teardown.
+      // A Vitest hook may return its own teardown.
       for (const teardown of [...(this.#isVitest ? teardowns : []), ...this.#onFinishedCallbacks.toReversed()]) {
         if (typeof teardown === 'function') await teardown();
       }
@@ -171,7 +171,7 @@ function wrapExpect(real: unknown): unknown {
 function withoutSnapshots(assertion: object): object {
   const get = (_: object, name: string | symbol): unknown => {
     if (name === 'toMatchSnapshot' || name === 'toThrowErrorMatchingSnapshot') {
-      throw new NotSimulated(name, 'each run would store its own', 'Use `toEqual`');
+      throw new NotSimulated(name, 'each run would store its own snapshot', 'Use `toEqual`');
     }
     const value = Reflect.get(assertion, name);
     return name === 'resolves' || name === 'rejects' ? withoutSnapshots(value) : value;
